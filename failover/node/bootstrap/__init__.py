@@ -1,4 +1,4 @@
-"""Opens a member: creates a cluster, joins one with a ticket, resumes from storage, or rejoins after a fork.
+"""Opens a member: creates or joins a cluster, resumes from storage, or rejoins after a history fork.
 
 Bootstrap runs before the Raft core and the main loop exist. It turns the arguments of `open_member` and the
 contents of the storage into a `StartupState`, which holds an identity, the cluster's secrets and the addresses of

@@ -1,1 +1,1 @@
-"""Snapshots, divergence detection, and forced recovery after quorum loss."""
+"""Implements snapshots, detection of diverged replicas, and forced recovery after quorum loss."""

@@ -1,4 +1,4 @@
-"""The state that all components of one running member share."""
+"""Defines the objects that all components of one running member share, such as its lifecycle."""
 
 from __future__ import annotations
 
