@@ -72,8 +72,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
             # game window.
             log.log(
                 level,
-                "cannot start the crash detection watchdog (%s); if this member crashes, the other "
-                "members will notice only after a timeout",
+                "cannot start the watchdog (%s); without this helper process, the other members will "
+                "detect a crash of this member only after a timeout",
                 error,
             )
             return
