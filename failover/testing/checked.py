@@ -116,18 +116,22 @@ class Checked(Generic[View]):
 def difference(one: object, other: object, name: str = "", depth: int = 0) -> str:
     """Describe the first field in which two objects differ. Return "" if all comparable fields are equal."""
     if isinstance(one, PLAIN) or isinstance(other, PLAIN):
-        return "" if (type(one), one) == (type(other), other) else f"{name} is {one!r:.60}, then {other!r:.60}"
+        return "" if (type(one), one) == (type(other), other) else _mismatch(name, one, other)
     if type(one) is not type(other):
-        return f"{name} is a {type(one).__name__}, then a {type(other).__name__}"
+        return _mismatch(name, one, other)
     if depth == DEPTH_MAX:
         return ""
     if isinstance(one, set | frozenset) and one != other:
-        return f"{name} is {one!r:.60}, then {other!r:.60}"
+        return _mismatch(name, one, other)
     for key, (mine, theirs) in _parts(one, other):
         where = key if not name else f"{name}{key}" if key.startswith("[") else f"{name}.{key}"
         if found := difference(mine, theirs, where, depth + 1):
             return found
     return ""
+
+
+def _mismatch(name: str, one: object, other: object) -> str:
+    return f"{name} is {one!r:.60} in one copy and {other!r:.60} in the other"
 
 
 class _Missing:

@@ -90,10 +90,16 @@ def test_using_context_random_is_allowed():
 @pytest.mark.parametrize(
     ("machine", "says"),
     [
-        (Random, r"command 1 .* in different states: pieces\['ada'\]\[2\] is \d+, then \d+"),
+        (
+            Random,
+            r"command 1 .* in different states: pieces\['ada'\]\[2\] is \d+ in one copy and \d+ in the other",
+        ),
         (OtherReply, "command 1 .* returned b'.*' on one copy and b'.*' on the other"),
-        (Forgets, "command 8 .* does not contain the whole state: moves is 8, then 0"),
-        (NumbersAsKeys, r"does not contain the whole state: pieces\[7\] is a list, then a _Missing"),
+        (Forgets, "command 8 .* does not contain the whole state: moves is 8 in one copy and 0 in the other"),
+        (
+            NumbersAsKeys,
+            r"does not contain the whole state: pieces\[7\] is \[.*\] in one copy and missing in the other",
+        ),
     ],
 )
 def test_a_bug_is_reported_with_the_field_that_differs(machine, says):
