@@ -240,9 +240,12 @@ def test_an_integer_is_accepted_for_a_float_field():
 
 
 def test_a_value_that_its_class_rejects_is_malformed():
-    no_voters = [[], [], [], []]
+    def offer(voters):
+        return cbor2.dumps([10, 1, 1, 1, [voters, [], [], [], []], 1, 1])
+
+    CODEC.decode_untrusted(offer([bytes(32)]))
     with pytest.raises(MalformedBytes):
-        CODEC.decode_untrusted(cbor2.dumps([10, 1, 1, 1, no_voters, 1, 1]))
+        CODEC.decode_untrusted(offer([]))
 
 
 def test_an_unsupported_field_type_is_rejected_on_first_use():
