@@ -535,7 +535,7 @@ async def open_member(
             opened = await open_identity(store, opened_transport, surroundings, start)
             async with open_unwrapping_nursery() as nursery:
                 parts = Components(
-                    opened=opened,
+                    startup=opened,
                     storage=store,
                     transport=opened_transport,
                     machine=machine,

@@ -370,11 +370,11 @@ class MemberThread(Generic[View]):
             try:
                 future.set_result(await function())
             except trio.Cancelled:
-                words = (
+                message = (
                     "this member was closed during the call, which may have taken effect; check the state "
                     "before retrying"
                 )
-                future.set_exception(OutcomeUnknown(words))
+                future.set_exception(OutcomeUnknown(message))
                 raise
             except Exception as error:
                 future.set_exception(error)

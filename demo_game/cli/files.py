@@ -27,31 +27,31 @@ def verify(files: tuple[Path, ...]) -> None:
     Checking a single file detects corruption and simple edits, but not a forgery with recomputed checksums. To
     detect that, pass several players' files of the same game; they are also compared with each other.
     """
-    complaints: list[str] = []
-    right: list[tuple[Path, Replay]] = []
+    problems: list[str] = []
+    valid: list[tuple[Path, Replay]] = []
     for path in files:
         try:
             replay = load_untrusted(path)
         except BadReplay as error:
             click.echo(f"{path}\n  {'not verified':16} {error}\n")
-            complaints.append(str(error))
+            problems.append(str(error))
             continue
         finding = finding_of(replay)
         _print(path, replay, finding)
         if finding.is_valid:
-            right.append((path, replay))
+            valid.append((path, replay))
         else:
-            complaints.append(f"{path.name}: {finding.problem}")
-    for (path, replay), (other_path, other) in combinations(right, 2):
+            problems.append(f"{path.name}: {finding.problem}")
+    for (path, replay), (other_path, other) in combinations(valid, 2):
         comparison = compare(replay, other)
         both = f"{path} and {other_path}"
         if comparison.problem:
             click.echo(f"{both}: not the same game: {comparison.problem}")
-            complaints.append(f"{path.name} and {other_path.name}: {comparison.problem}")
+            problems.append(f"{path.name} and {other_path.name}: {comparison.problem}")
         else:
             click.echo(f"{both}: the same game, {comparison.common} entries in common")
-    if complaints:
-        raise click.ClickException("; ".join(complaints))
+    if problems:
+        raise click.ClickException("; ".join(problems))
 
 
 def _print(path: Path, replay: Replay, finding: Verification) -> None:
@@ -61,7 +61,7 @@ def _print(path: Path, replay: Replay, finding: Verification) -> None:
     cut = "; the recording was truncated" if replay.is_cut else ""
     first, last = replay.entries[0].index, replay.entries[-1].index
     click.echo(path)
-    for what, words in (
+    for what, value in (
         ("players", ", ".join(replay.names)),
         ("rounds", f"{finding.rounds}; {end}"),
         ("entries", f"{len(replay.entries)} (log indexes {first} to {last}){cut}"),
@@ -69,7 +69,7 @@ def _print(path: Path, replay: Replay, finding: Verification) -> None:
         ("final digest", finding.digest[:4].hex() or "none"),
         ("verified" if finding.is_valid else "not verified", finding.problem),
     ):
-        click.echo(f"  {what:16} {words}".rstrip())
+        click.echo(f"  {what:16} {value}".rstrip())
     click.echo()
 
 

@@ -175,8 +175,8 @@ class Sectioned(click.Command):
         self, context: click.Context, formatter: click.HelpFormatter, heading: str, names: Container[str | None]
     ) -> None:
         options = [each for each in self.get_params(context) if isinstance(each, click.Option)]
-        told = [each.get_help_record(context) for each in options if each.name in names]
-        records = [record for record in told if record is not None]
+        help_records = [each.get_help_record(context) for each in options if each.name in names]
+        records = [record for record in help_records if record is not None]
         if records:
             with formatter.section(heading):
                 formatter.write_dl(records)

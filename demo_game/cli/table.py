@@ -79,22 +79,31 @@ def run_session(
         raise click.UsageError(
             f"cannot save the replay: the folder {replay.parent} does not exist; create it first"
         )
-    wishes = _lobby_setup(options) if create else ()
+    setup_commands = _lobby_setup(options) if create else ()
 
     with open_journal(options["report"]) as journal:
-        opening = session_config(options, journal, ticket=ticket, create=create)
+        config = session_config(options, journal, ticket=ticket, create=create)
         if options["headless"]:
             # With `--report -`, the JSON journal goes to standard output, so do not print the ticket there.
-            speaks = not alone and str(options["report"]) != "-"
-            trio.run(session.headless, opening, partial(_player, options), wishes, _print_line if speaks else None)
+            prints_invitation = not alone and str(options["report"]) != "-"
+            trio.run(
+                session.headless,
+                config,
+                partial(_player, options),
+                setup_commands,
+                _print_line if prints_invitation else None,
+            )
         elif not options["terminal"] and start.has_display():
-            auto = opening.data if opening.plays is not None else None
+            auto = config.data if config.plays is not None else None
             first = start.LaunchOptions(create and not alone, alone, ticket, data=options["data"], auto=auto)
             start.show(
-                cli_options.window_settings(options), first, lambda: (opening, wishes), cli_options.given_name()
+                cli_options.window_settings(options),
+                first,
+                lambda: (config, setup_commands),
+                cli_options.given_name(),
             )
         else:
-            trio.run(partial(console.play_in_terminal, opening, wishes, solo=alone))
+            trio.run(partial(console.play_in_terminal, config, setup_commands, solo=alone))
 
 
 def session_config(

@@ -26,7 +26,7 @@ def witness(ticket: str | None, name: str, data: Path | None, log_file: Path | N
     you resume with an existing --data folder. Press Ctrl+C to stop.
     """
     cli_options.log_to(log_file)
-    post = WitnessConfig(data or new_data_folder(), name, **rest)
-    if ticket or not post.storage.exists():
-        post = replace(post, ticket=cli_options.read_ticket(ticket))
-    trio.run(witnessing.witness, post, click.echo)
+    config = WitnessConfig(data or new_data_folder(), name, **rest)
+    if ticket or not config.storage.exists():
+        config = replace(config, ticket=cli_options.read_ticket(ticket))
+    trio.run(witnessing.witness, config, click.echo)

@@ -169,12 +169,12 @@ def server(
             nursery.start_soon(_run_timer_and_bots, host, pace, is_paused)
             nursery.start_soon(_monitor_connections, host, pace, present)
             async for request in host.requests():
-                await _answer(request)
+                await _propose_request(request)
 
     return serve
 
 
-async def _answer(request: failover.Request) -> None:
+async def _propose_request(request: failover.Request) -> None:
     """Propose a player's request unchanged. The state machine checks the move when it applies the command."""
     try:
         await request.propose()

@@ -70,7 +70,7 @@ class SessionConfig:
 
 @asynccontextmanager
 async def open_session(
-    opening: SessionConfig, agreement: Agreement | None = None
+    config: SessionConfig, agreement: Agreement | None = None
 ) -> AsyncIterator[failover.Member]:
     """Open a member for a game session.
 
@@ -82,28 +82,28 @@ async def open_session(
         agreement: Collects the state digests that the other members broadcast, to check that all replicas agree.
             This member broadcasts its own digests even if this is None.
     """
-    opening.data.mkdir(parents=True, exist_ok=True)
+    config.data.mkdir(parents=True, exist_ok=True)
     agreement = agreement or Agreement()
     recorder = GameRecorder()
-    records = (recorder,) if opening.save_replay is not None else ()
-    machine = Hexhold(*records, opening.journal, agreement)
+    records = (recorder,) if config.save_replay is not None else ()
+    machine = Hexhold(*records, config.journal, agreement)
     opened: list[failover.Member] = []
 
     def present() -> frozenset[bytes] | None:
         return connected_members(opened[0]) if opened else None
 
     async with (
-        _saving_replays(machine, recorder, opening.save_replay),
+        _saving_replays(machine, recorder, config.save_replay),
         failover.open_member(
             machine,
-            storage=opening.data / STORAGE,
-            ticket=opening.ticket,
-            create=opening.create,
-            serve=server(opening.pace, present),
-            name=opening.name,
-            port=opening.port,
-            bind=opening.bind,
-            addresses=opening.addresses,
+            storage=config.data / STORAGE,
+            ticket=config.ticket,
+            create=config.create,
+            serve=server(config.pace, present),
+            name=config.name,
+            port=config.port,
+            bind=config.bind,
+            addresses=config.addresses,
         ) as member,
         trio.open_nursery() as nursery,
     ):
@@ -120,11 +120,11 @@ async def _exchange_digests(member: failover.Member, agreement: Agreement) -> No
     """
     with suppress(failover.Closed):
         while True:
-            for said in member.poll_unreliable():
-                agreement.receive_untrusted(said.sender, said.body, trio.current_time())
-            telling = agreement.outgoing_message()
-            if telling is not None:
-                member.send_unreliable(telling, "all")
+            for received in member.poll_unreliable():
+                agreement.receive_untrusted(received.sender, received.body, trio.current_time())
+            outgoing = agreement.outgoing_message()
+            if outgoing is not None:
+                member.send_unreliable(outgoing, "all")
             await trio.sleep(BROADCAST_INTERVAL_S)
 
 
@@ -190,10 +190,10 @@ async def report_events(member: failover.Member, journal: Journal) -> None:
 
 
 async def headless(
-    opening: SessionConfig,
+    config: SessionConfig,
     player_of: Callable[[bytes], Player],
-    wishes: tuple[Command, ...],
-    say: Callable[[str], None] | None = None,
+    setup_commands: tuple[Command, ...],
+    output: Callable[[str], None] | None = None,
 ) -> None:
     """Play automatically, without an interface, until the process gets a shutdown signal.
 
@@ -206,29 +206,29 @@ async def headless(
     """
 
     async def work() -> None:
-        async with open_session(opening) as member, trio.open_nursery() as nursery:
-            nursery.start_soon(report_events, member, opening.journal)
+        async with open_session(config) as member, trio.open_nursery() as nursery:
+            nursery.start_soon(report_events, member, config.journal)
             # Catch up with the host first, so that a returning player sees the current table and not an empty one.
             await member.read_barrier()
-            if opening.create:
+            if config.create:
                 ticket = await member.invite(uses=INVITE_USES)
-                opening.journal.write("ticket", ticket=ticket)
-                if say is not None:
-                    say(f"Ticket: {ticket}")
-                    nursery.start_soon(_offer_short_code, member, opening, say)
-                nursery.start_soon(set_up_lobby, member, wishes, opening.journal)
-            await play(member, player_of(member.id), opening.journal)
+                config.journal.write("ticket", ticket=ticket)
+                if output is not None:
+                    output(f"Ticket: {ticket}")
+                    nursery.start_soon(_offer_short_code, member, config, output)
+                nursery.start_soon(set_up_lobby, member, setup_commands, config.journal)
+            await play(member, player_of(member.id), config.journal)
 
     await run_until_signal(work)
 
 
-async def _offer_short_code(member: failover.Member, opening: SessionConfig, say: Callable[[str], None]) -> None:
+async def _offer_short_code(member: failover.Member, config: SessionConfig, output: Callable[[str], None]) -> None:
     """Create and print a short code, and keep it valid until the game starts.
 
     If no code can be created on this network, the error is only logged, because players can use the ticket
     instead.
     """
-    if ipaddress.ip_address(opening.bind).is_loopback or table_of(member).phase is Phase.PLAY:
+    if ipaddress.ip_address(config.bind).is_loopback or table_of(member).phase is Phase.PLAY:
         # Other computers could not use a code for a loopback address, and a game in progress needs no code.
         return
     try:
@@ -236,14 +236,14 @@ async def _offer_short_code(member: failover.Member, opening: SessionConfig, say
     except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
         log.info("could not create a short code: %s", error)
         return
-    opening.journal.write("code", code=code)
-    say(f"Short code: {code}")
+    config.journal.write("code", code=code)
+    output(f"Short code: {code}")
     while table_of(member).phase is not Phase.PLAY:  # noqa: ASYNC110 - no event signals a new table
         await trio.sleep(0.1)
     member.close_short_code()
 
 
-async def set_up_lobby(member: failover.Member, wishes: tuple[Command, ...], journal: Journal) -> None:
+async def set_up_lobby(member: failover.Member, setup_commands: tuple[Command, ...], journal: Journal) -> None:
     """Send the lobby setup commands (options and bots) for a new table once this member has a seat."""
     table = table_of(member)
     if table.hosts > 1:
@@ -251,7 +251,7 @@ async def set_up_lobby(member: failover.Member, wishes: tuple[Command, ...], jou
     while table.seat_of(member.id, 0) < 0 and table.phase is Phase.LOBBY:
         await trio.sleep(0.02)
         table = table_of(member)
-    for number, command in enumerate(wishes):
+    for number, command in enumerate(setup_commands):
         await send_order(member, Order(command, 0, secrets.randbits(48) + number), journal)
 
 

@@ -41,7 +41,7 @@ class WitnessConfig:
         return self.data / STORAGE
 
 
-async def witness(post: WitnessConfig, say: Printer) -> None:
+async def witness(config: WitnessConfig, output: Printer) -> None:
     """Run a witness until the process gets a shutdown signal or the players remove the witness.
 
     Raises:
@@ -49,14 +49,14 @@ async def witness(post: WitnessConfig, say: Printer) -> None:
     """
 
     async def work() -> None:
-        post.data.mkdir(parents=True, exist_ok=True)
-        while await _run_once(post, say):
-            say("The players continued the game without this witness. Rejoining them.")
+        config.data.mkdir(parents=True, exist_ok=True)
+        while await _run_once(config, output):
+            output("The players continued the game without this witness. Rejoining them.")
 
     await run_until_signal(work)
 
 
-async def _run_once(post: WitnessConfig, say: Printer) -> bool:
+async def _run_once(config: WitnessConfig, output: Printer) -> bool:
     """Run the witness until it stops, and return True if it must be reopened.
 
     Reopening is needed when the players have forced the game to continue without a quorum, which excludes the
@@ -64,35 +64,35 @@ async def _run_once(post: WitnessConfig, say: Printer) -> bool:
     """
     async with (
         failover.open_witness(
-            storage=post.storage,
-            ticket=post.ticket,
-            name=post.name,
-            port=post.port,
-            bind=post.bind,
-            addresses=post.addresses,
+            storage=config.storage,
+            ticket=config.ticket,
+            name=config.name,
+            port=config.port,
+            bind=config.bind,
+            addresses=config.addresses,
         ) as opened,
         trio.open_nursery() as nursery,
     ):
-        nursery.start_soon(_report_voting, opened, say)
-        error = await _until_stopped(opened, say)
+        nursery.start_soon(_report_voting, opened, output)
+        error = await _until_stopped(opened, output)
         nursery.cancel_scope.cancel()
     if error is not None and not isinstance(error, failover.Superseded):
         raise error
     return error is not None
 
 
-async def _until_stopped(opened: failover.Witness, say: Printer) -> BaseException | None:
+async def _until_stopped(opened: failover.Witness, output: Printer) -> BaseException | None:
     """Wait for the witness to stop. Return the error that stopped it, or None if the players removed it."""
     async for event in opened.events():
         if isinstance(event, failover.MemberLeft) and event.member == opened.id:
-            say("The players removed this witness. Exiting.")
+            output("The players removed this witness. Exiting.")
             return None
         if isinstance(event, failover.Stopped):
             return event.error
     return None
 
 
-async def _report_voting(opened: failover.Witness, say: Printer) -> NoReturn:
+async def _report_voting(opened: failover.Witness, output: Printer) -> NoReturn:
     """Print a message whenever the witness gains or loses its vote.
 
     Whether the cluster needs the witness's vote depends on the number of voting players.
@@ -103,9 +103,9 @@ async def _report_voting(opened: failover.Witness, say: Printer) -> NoReturn:
         players = sorted(info.name for info in members if info.kind == "voter")
         votes = any(info.votes for info in members if info.member == opened.id)
         if votes and not voted:
-            say(f"Voting as a witness for {_listed(players)}. If one of them crashes, the game continues.")
+            output(f"Voting as a witness for {_listed(players)}. If one of them crashes, the game continues.")
         elif voted and not votes:
-            say(f"Standing by: {_listed(players)} do not need an extra vote right now.")
+            output(f"Standing by: {_listed(players)} do not need an extra vote right now.")
         voted = votes
         await trio.sleep(POLL_INTERVAL_S)
 

@@ -203,11 +203,11 @@ def _spot(column: int, row: int) -> tuple[int, int]:
     return 8 * column + 4 * (row % 2), 7 * row
 
 
-def _shares(count: int, rooms: list[int]) -> list[int]:
+def _shares(count: int, areas: list[int]) -> list[int]:
     """Divide `count` territories among the islands in proportion to their areas (largest remainder method)."""
-    whole = sum(rooms)
-    shares = [count * room // whole for room in rooms]
-    by_rest = sorted(range(len(rooms)), key=lambda place: -(count * rooms[place] % whole))
+    whole = sum(areas)
+    shares = [count * room // whole for room in areas]
+    by_rest = sorted(range(len(areas)), key=lambda place: -(count * areas[place] % whole))
     for place in by_rest[: count - sum(shares)]:
         shares[place] += 1
     return shares

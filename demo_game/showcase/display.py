@@ -26,16 +26,16 @@ class Display(Protocol):
     ) -> None:
         """Close the display, and leave the event log on screen for the user to read."""
 
-    def announce(self, words: str) -> None:
+    def announce(self, message: str) -> None:
         """Show a message as a banner for 6 seconds, and add it to the event log."""
 
-    def tell(self, words: str) -> None:
+    def log(self, message: str) -> None:
         """Add a line to the event log."""
 
     def show(self) -> None:
         """Redraw the current state. Called about every 50 ms."""
 
-    def take_picture(self, name: str) -> None:
+    def take_screenshot(self, name: str) -> None:
         """Take a screenshot if recording is enabled. `name` is `lobby`, `board`, `banner` or `over`."""
 
 
@@ -50,7 +50,7 @@ class TextDisplay:
         self._console = Console(stderr=True, highlight=False)
         self._live: Live | None = None
         self._plain = plain or not self._console.is_terminal
-        self._story: list[str] = []
+        self._event_log: list[str] = []
         self._began = time.monotonic()
         self._banner_at = -BANNER_S
         self._banner = ""
@@ -66,23 +66,23 @@ class TextDisplay:
     ) -> None:
         if self._live is not None:
             self._live.stop()
-            for line in self._story:
+            for line in self._event_log:
                 self._console.print(line, markup=False)
 
-    def announce(self, words: str) -> None:
+    def announce(self, message: str) -> None:
         """Show a message as a banner for 6 seconds, and add it to the event log."""
-        self._banner, self._banner_at = words, time.monotonic()
-        self.tell(words)
+        self._banner, self._banner_at = message, time.monotonic()
+        self.log(message)
 
-    def tell(self, words: str) -> None:
+    def log(self, message: str) -> None:
         """Add a timestamped line to the event log."""
-        line = f"{time.monotonic() - self._began:5.1f} s  {words}"
-        self._story.append(line)
+        line = f"{time.monotonic() - self._began:5.1f} s  {message}"
+        self._event_log.append(line)
         if self._plain:
             self._console.print(line, markup=False, soft_wrap=True)
         self.show()
 
-    def take_picture(self, name: str) -> None:
+    def take_screenshot(self, name: str) -> None:
         """Do nothing: the text display takes no screenshots."""
 
     def show(self) -> None:
@@ -96,6 +96,6 @@ class TextDisplay:
             machines=players.network_rows(),
             banner=self._banner if time.monotonic() - self._banner_at < BANNER_S else "",
             digest=players.digest(),
-            story=tuple(line[9:] for line in self._story),
+            story=tuple(line[9:] for line in self._event_log),
         )
         self._live.update(render(scene, width, height), refresh=True)

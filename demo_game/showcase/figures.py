@@ -105,7 +105,7 @@ class RunningFigures:
         self._read: Counter[str] = Counter()
         self._judged_at = -math.inf
 
-    def update(self, records: Mapping[str, list[Record]], looked_at: float) -> None:
+    def update(self, records: Mapping[str, list[Record]], polled_at: float) -> None:
         """Update the statistics with the records added since the last call.
 
         Args:
@@ -115,12 +115,12 @@ class RunningFigures:
         for name, of_player in records.items():
             self.moves += sum(_is_move(record) for record in of_player[self._read[name] :])
             self._read[name] = len(of_player)
-        if looked_at - self._judged_at >= VERDICT_INTERVAL_S:
-            self._judged_at = looked_at
-            self.verdict = judge(settled(records, looked_at))
+        if polled_at - self._judged_at >= VERDICT_INTERVAL_S:
+            self._judged_at = polled_at
+            self.verdict = judge(settled(records, polled_at))
 
 
-def settled(records: Mapping[str, list[Record]], looked_at: float) -> dict[str, list[Record]]:
+def settled(records: Mapping[str, list[Record]], polled_at: float) -> dict[str, list[Record]]:
     """Return the journal records, leaving out any reply that was recorded after the time `polled_at`.
 
     The journals are read one after another, starting at that time. A later reply could be read without its log
@@ -128,7 +128,7 @@ def settled(records: Mapping[str, list[Record]], looked_at: float) -> dict[str, 
     lost.
     """
     return {
-        name: [record for record in of_player if record["kind"] != "answer" or record["time"] <= looked_at]
+        name: [record for record in of_player if record["kind"] != "answer" or record["time"] <= polled_at]
         for name, of_player in records.items()
     }
 

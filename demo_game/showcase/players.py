@@ -108,7 +108,7 @@ class Players:
     """Set this event to end the showcase early."""
     timeout_factor: int = 1
     """Factor by which the timeout of every `wait_for` call is multiplied, for slow computers."""
-    looked_at: float = 0.0
+    polled_at: float = 0.0
     """The `time.perf_counter` time at which the latest poll of the journals began."""
     records: dict[str, list[Record]] = field(default_factory=dict)
     """The journal records read so far, by player name."""
@@ -140,8 +140,8 @@ class Players:
             # Open the windows one at a time, because the CPU load of opening them all could cause a host
             # migration.
             if self.areas:
-                words = f"{name}'s window did not open in time"
-                self.wait_for(lambda name=name: self.applied_index(name) or None, 30.0, words, show)  # type: ignore[misc]
+                timeout_message = f"{name}'s window did not open in time"
+                self.wait_for(lambda name=name: self.applied_index(name) or None, 30.0, timeout_message, show)  # type: ignore[misc]
 
     def _start_player(self, name: str, arguments: list[str], ticket: str = "") -> None:
         data = self.folder / name
@@ -262,15 +262,15 @@ class Players:
         for process in self._processes.values():
             code = process.running.poll() if process.running else None
             if not process.is_gone and code != 0:
-                words = process.errors.read_text(encoding="utf-8", errors="replace").strip().splitlines()
-                ends.append((process.name, f"{code} ({words[-1] if words else 'no output'})"))
+                output_lines = process.errors.read_text(encoding="utf-8", errors="replace").strip().splitlines()
+                ends.append((process.name, f"{code} ({output_lines[-1] if output_lines else 'no output'})"))
         return ends
 
     # --- reading the journals ------------------------------------------------------------
 
     def poll(self) -> None:
         """Read the new records from every journal and replay their entries."""
-        self.looked_at = time.perf_counter()
+        self.polled_at = time.perf_counter()
         for process in self._processes.values():
             if process.lines is None and process.report.exists():
                 process.lines = process.report.open(encoding="utf-8", errors="replace")
@@ -279,9 +279,9 @@ class Players:
                 os.lseek(process.lines.fileno(), 0, os.SEEK_CUR)
                 *whole, process.rest = (process.rest + process.lines.read()).split("\n")
                 for record in records.parsed(whole):
-                    self._note(process, record)
+                    self._add_record(process, record)
 
-    def _note(self, process: _Process, record: dict[str, Any]) -> None:
+    def _add_record(self, process: _Process, record: dict[str, Any]) -> None:
         self.records[process.name].append(record)
         if record["kind"] == "player":
             self._names[record["member"]] = process.name
@@ -380,17 +380,17 @@ class Players:
     def pause(self, seconds: float, show: Callable[[], None], kill_now: threading.Event | None = None) -> None:
         """Let the game run for `seconds`, or until `kill_now` is set."""
         until = time.monotonic() + seconds
-        words = "the showcase exceeded its time limit"
+        timeout_message = "the showcase exceeded its time limit"
 
         def is_over() -> bool | None:
             return time.monotonic() >= until or (kill_now is not None and kill_now.is_set()) or None
 
-        self.wait_for(is_over, seconds + 1.0, words, show)
+        self.wait_for(is_over, seconds + 1.0, timeout_message, show)
 
     def _died(self) -> list[tuple[str, str]]:
         present = [p for p in self._processes.values() if not p.is_gone]
         dead = {p.name for p in present if p.running and p.running.poll() is not None}
-        return [(name, words) for name, words in self.failed_exits() if name in dead]
+        return [(name, status) for name, status in self.failed_exits() if name in dead]
 
 
 def _environment() -> dict[str, str]:

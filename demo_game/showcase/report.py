@@ -50,7 +50,7 @@ def report(shows: Sequence[tuple[str, Check]]) -> tuple[str, bool]:
     """
     checks = (("clock", clock), ("storage", storage), ("sockets, IPv4", ipv4), ("sockets, IPv6", ipv6), *shows)
     results = [run_check(name, check) for name, check in checks]
-    works = all(is_well for _, is_well in results)
+    works = all(passed for _, passed in results)
     return "\n".join((*about(), "", *(line for line, _ in results), "")), works
 
 
@@ -62,15 +62,15 @@ def run_check(name: str, check: Check) -> tuple[str, bool]:
         return f"FAILS   {name}: {redact(f'{type(error).__name__}: {error}')}", False
 
 
-def redact(words: str) -> str:
+def redact(message: str) -> str:
     """Redact user names, host names, home and temporary paths, addresses and secrets from a message."""
     private = [str(Path.home()), tempfile.gettempdir(), socket.gethostname()]
     with suppress(OSError, KeyError, ImportError):  # the account may have no user name
         private.append(getpass.getuser())
     for each in sorted(private, key=len, reverse=True):
         if len(each) > 1:
-            words = re.sub(re.escape(each), "(removed)", words, flags=re.I)
-    return " ".join(_SECRETS.sub("(removed)", words).split())
+            message = re.sub(re.escape(each), "(removed)", message, flags=re.I)
+    return " ".join(_SECRETS.sub("(removed)", message).split())
 
 
 def about() -> tuple[str, ...]:
@@ -129,10 +129,10 @@ def ipv6() -> str:
 def _measure_connection(address: str) -> str:
     with failover.start_member(Hexhold(), create=True, bind=address) as host:
         ticket, began = host.invite().result(10), time.perf_counter()
-        with failover.start_member(Hexhold(), ticket=ticket, bind=address) as guest:
+        with failover.start_member(Hexhold(), ticket=ticket, bind=address) as joiner:
             joined_s = time.perf_counter() - began
-            asked = _summary(_times(lambda: guest.read_barrier().result(10)))
-    return f"joining takes {joined_s * 1_000:.0f} ms; a round trip to the host takes {asked}"
+            round_trip = _summary(_times(lambda: joiner.read_barrier().result(10)))
+    return f"joining takes {joined_s * 1_000:.0f} ms; a round trip to the host takes {round_trip}"
 
 
 def show(run: Callable[[], Figures]) -> Check:

@@ -130,8 +130,8 @@ def run(
     try:
         with display:
             _perform(show, players, display, figures, kill_now or threading.Event())
-    except ShowcaseFailed as trouble:
-        figures.complaints.append(str(trouble))
+    except ShowcaseFailed as error:
+        figures.complaints.append(str(error))
     except KeyboardInterrupt:
         figures.complaints.append("interrupted")
     finally:
@@ -152,11 +152,11 @@ def _perform(
     show: ShowcaseConfig, players: Players, display: Display, figures: Figures, kill_now: threading.Event
 ) -> None:
     """Start the players, then take each host down in turn and bring it back."""
-    display.tell(f"Starting {show.players} players.")
+    display.log(f"Starting {show.players} players.")
     players.start(display.show)
     if show.windows:
         players.wait_for(lambda: _is_full(players), _REJOIN_S_MAX, "not all players joined in time", display.show)
-        display.take_picture("lobby")
+        display.take_screenshot("lobby")
     players.wait_for(players.playing, START_S_MAX, "the game did not start in time", display.show)
     planned = show.departures
     while True:
@@ -173,7 +173,7 @@ def _perform(
         if show.windows:
             players.wait_for(players.playing, _REJOIN_S_MAX, "the next game did not start in time", display.show)
             if not figures.failovers:
-                display.take_picture("board")
+                display.take_screenshot("board")
         _replace_host(departure, show, players, display, figures)
     if show.record is not None:
         until = time.monotonic() + _OVER_S_MAX
@@ -181,8 +181,8 @@ def _perform(
             lambda: _is_over(players) or time.monotonic() > until or None, 2 * _OVER_S_MAX, "", display.show
         )
         if _is_over(players):
-            display.take_picture("over")
-    display.tell("Shutting down all players.")
+            display.take_screenshot("over")
+    display.log("Shutting down all players.")
 
 
 def _is_full(players: Players) -> bool | None:
@@ -200,28 +200,28 @@ def _replace_host(
     old, term = players.wait_for(players.host, _MIGRATION_S_MAX, "no player became the host", display.show)
     at, read = players.take_down(old, departure), {name: len(records) for name, records in players.records.items()}
     if at is None:
-        display.tell("Skipping the quit: Windows can only ask a program to quit from a console.")
+        display.log("Skipping the quit: Windows can only ask a program to quit from a console.")
         return
-    display.tell(_ACTIONS[departure].format(old))
+    display.log(_ACTIONS[departure].format(old))
 
     def gap() -> float | None:
         # Scan only the new records. Rescanning all of them on every poll would take CPU time from the players.
         news = {name: records[read[name] :] for name, records in players.records.items()}
         return gap_ms(news, old, at, term, is_quit=departure is Departure.QUIT)
 
-    words = f"no player took over from {old}"
-    survived_ms = round(players.wait_for(gap, _MIGRATION_S_MAX, words, display.show), 1)
-    target, _ = players.wait_for(players.host, _MIGRATION_S_MAX, words, display.show)
+    timeout_message = f"no player took over from {old}"
+    survived_ms = round(players.wait_for(gap, _MIGRATION_S_MAX, timeout_message, display.show), 1)
+    target, _ = players.wait_for(players.host, _MIGRATION_S_MAX, timeout_message, display.show)
     figures.failovers.append(Failover(departure, old, target, survived_ms))
     display.announce(f"{old} {departure.verb}. {target} is now the host ({survived_ms:.0f} ms). Same dice.")
     if show.windows:
         players.pause(_BANNER_READY_S, display.show)
-        display.take_picture("banner")
+        display.take_screenshot("banner")
     since = players.index
     players.bring_back(old, departure, display.show)
     caught_up = f"{old} did not reconnect in time"
     players.wait_for(lambda: players.applied_index(old) >= since or None, _REJOIN_S_MAX, caught_up, display.show)
-    display.tell(f"{old} reconnected and caught up.")
+    display.log(f"{old} reconnected and caught up.")
 
 
 def _judge(players: Players, figures: Figures) -> None:
@@ -229,7 +229,7 @@ def _judge(players: Players, figures: Figures) -> None:
     players.poll()
     figures.verdict = verdict = judge(players.records)
     figures.replayed = players.replay_agrees()
-    for wrong, words in (
+    for wrong, problem in (
         (verdict.commands == 0, "no commands were applied"),
         (verdict.lost > 0, f"{verdict.lost} accepted requests were lost"),
         (verdict.doubled > 0, f"{verdict.doubled} requests took effect twice"),
@@ -238,5 +238,5 @@ def _judge(players: Players, figures: Figures) -> None:
         (not figures.replayed, "replaying the commands produced a different state than the players had"),
     ):
         if wrong:
-            figures.complaints.append(words)
+            figures.complaints.append(problem)
     figures.complaints += [f"{name} exited with status {code}" for name, code in players.failed_exits()]

@@ -76,13 +76,13 @@ def judge(records: Mapping[str, Iterable[Record]]) -> Verdict:
         for index, digest in mine.items():
             digests.setdefault(index, set()).add(digest)
             seen[index] += 1
-    did = Counter((e.sender, e.order) for e in entries.values() if e.sender)
-    told = {(e.sender, e.order, e.reply) for e in entries.values()}
+    apply_counts = Counter((e.sender, e.order) for e in entries.values() if e.sender)
+    applied_replies = {(e.sender, e.order, e.reply) for e in entries.values()}
     compared = max(seen.values(), default=0) > 1
     return Verdict(
         commands=len(entries),
-        lost=sum(answer not in told for answer in answers),
-        doubled=sum(count > 1 for count in did.values()),
+        lost=sum(answer not in applied_replies for answer in answers),
+        doubled=sum(count > 1 for count in apply_counts.values()),
         digests_agree=compared and all(len(values) == 1 for values in digests.values()),
         orders_agree=orders_agree,
     )

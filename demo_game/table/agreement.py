@@ -68,11 +68,11 @@ class Agreement(Observer):
         own = dict(tuple(self._own))
         if not own:
             return "", 0, 0
-        told = [(index, digest) for at, index, digest in self._others.values() if now - at <= FRESH_S]
-        comparable = [index for index, _ in told if index in own]
+        recent = [(index, digest) for at, index, digest in self._others.values() if now - at <= FRESH_S]
+        comparable = [index for index, _ in recent if index in own]
         index = max(comparable, default=max(own))
-        compared = [digest for other, digest in told if other in own]
-        agree = 1 + sum(own[other] == digest for other, digest in told if other in own)
+        compared = [digest for other, digest in recent if other in own]
+        agree = 1 + sum(own[other] == digest for other, digest in recent if other in own)
         return own[index][:DIGEST_BYTES_SHOWN].hex(), agree, 1 + len(compared)
 
     def summary_text(self, now: float) -> str:

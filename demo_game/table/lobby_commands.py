@@ -79,16 +79,16 @@ def _unique_name(table: Table, name: str) -> str:
     """Return a unique name, appending a number if another seat already uses `name`."""
     taken = [seat.name for seat in table.seats]
     count = 1
-    unlike = name
-    while unlike in taken:
+    candidate = name
+    while candidate in taken:
         count += 1
-        unlike = f"{name[: NAME_LENGTH_MAX - 2]} {count}"
-    return unlike
+        candidate = f"{name[: NAME_LENGTH_MAX - 2]} {count}"
+    return candidate
 
 
 def leave(table: Table, place: int, now_ms: int) -> Table:
     """Give up a seat. The seat is freed in the lobby and passes to a bot during a game."""
-    return _vacated(table, place, Standing.LEFT, f"{table.seats[place].name} leaves the table.", now_ms)
+    return _vacate_seat(table, place, Standing.LEFT, f"{table.seats[place].name} leaves the table.", now_ms)
 
 
 def kick(table: Table, command: Kick, now_ms: int) -> Table:
@@ -97,7 +97,7 @@ def kick(table: Table, command: Kick, now_ms: int) -> Table:
     if place < 0 or not table.seats[place].is_person:
         raise Refusal("that seat is empty")
     text = f"{table.seats[place].name} was asked to leave."
-    return _vacated(table, place, Standing.SURRENDERED, text, now_ms)
+    return _vacate_seat(table, place, Standing.SURRENDERED, text, now_ms)
 
 
 def surrender(table: Table, place: int, now_ms: int) -> Table:
@@ -105,10 +105,10 @@ def surrender(table: Table, place: int, now_ms: int) -> Table:
     if table.phase is not Phase.PLAY:
         raise Refusal("no game is running")
     text = f"{table.seats[place].name} surrenders: a bot plays on."
-    return _vacated(table, place, Standing.SURRENDERED, text, now_ms)
+    return _vacate_seat(table, place, Standing.SURRENDERED, text, now_ms)
 
 
-def _vacated(table: Table, place: int, standing: Standing, text: str, now_ms: int) -> Table:
+def _vacate_seat(table: Table, place: int, standing: Standing, text: str, now_ms: int) -> Table:
     seat = table.seats[place]
     if table.phase is Phase.LOBBY:
         return with_line(_without(table, place), now_ms, text)
@@ -125,10 +125,10 @@ def _without(table: Table, place: int) -> Table:
 def set_option(table: Table, command: SetOption) -> Table:
     """Change a game option, and mark all players as not ready because they had agreed to the old options."""
     require_lobby(table)
-    return replace(table, options=_changed(table, command), seats=tuple(_unready(s) for s in table.seats))
+    return replace(table, options=_changed_options(table, command), seats=tuple(_unready(s) for s in table.seats))
 
 
-def _changed(table: Table, command: SetOption) -> Options:
+def _changed_options(table: Table, command: SetOption) -> Options:
     options, value = table.options, command.value
     match command.option:
         case Option.PLAYERS if max(PLAYERS_MIN, len(table.seats)) <= value <= PLAYERS_MAX:

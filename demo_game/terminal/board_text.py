@@ -211,8 +211,8 @@ def _header(scene: Scene, width: int) -> Text:
     seat = table.on_turn
     line = Text(" HEXHOLD ", _style(TEXT, bold=True))
     if seat is None or table.position is None:
-        words = {Phase.LOBBY: "Lobby", Phase.REVEAL: "Starting the game", Phase.OVER: "Game over"}
-        return line.append(words.get(table.phase, ""), _style(QUIET))
+        phase_names = {Phase.LOBBY: "Lobby", Phase.REVEAL: "Starting the game", Phase.OVER: "Game over"}
+        return line.append(phase_names.get(table.phase, ""), _style(QUIET))
     line.append(f"Round {table.position.round}/{table.position.rounds}  ", _style(QUIET))
     whose = "Your turn" if scene.me and seat.member == scene.me else f"{seat.name}'s turn"
     line.append(f"{GLYPHS[seat.colour]} ", _style(SEATS[seat.colour], bold=True)).append(
@@ -255,8 +255,8 @@ def _side(scene: Scene, width: int, rows: int) -> list[Text]:
         lines += [_network_row(machine, width) for machine in scene.machines]
     foot = []
     if scene.digest:
-        words = scene.digest if width < 24 else f"State {scene.digest}"
-        foot.append(Text(set_cell_size(words, width), _style(QUIET)))
+        digest_line = scene.digest if width < 24 else f"State {scene.digest}"
+        foot.append(Text(set_cell_size(digest_line, width), _style(QUIET)))
     if table.seal:
         foot.append(Text(set_cell_size(f"Seal {table.seal.hex()}", width), _style(QUIET)))
     room = rows - len(lines) - len(foot) - 2
@@ -266,24 +266,26 @@ def _side(scene: Scene, width: int, rows: int) -> list[Text]:
     return lines + foot
 
 
-def _title(words: str, width: int) -> Text:
-    return Text(set_cell_size(words, width), _style(QUIET, bold=True))
+def _title(text: str, width: int) -> Text:
+    return Text(set_cell_size(text, width), _style(QUIET, bold=True))
 
 
-def _player(scene: Scene, place: int, width: int) -> Text:
+def _player(scene: Scene, seat_index: int, width: int) -> Text:
     """Return a player's row: turn marker, glyph, name, host crown, status, territories, income and reserve."""
     table = scene.table
-    seat = table.seats[place]
+    seat = table.seats[seat_index]
     numbers = ""
     if table.position is not None:
-        count, stock = table.position.owners.count(place), table.position.stock[place]
-        numbers = f"{count:>3} +{rules.income(table.position, place):<2}" + (f" {stock:>2}" if width >= 30 else "")
+        count, stock = table.position.owners.count(seat_index), table.position.stock[seat_index]
+        numbers = f"{count:>3} +{rules.income(table.position, seat_index):<2}" + (
+            f" {stock:>2}" if width >= 30 else ""
+        )
     turn = table.on_turn is seat
     line = Text("▶" if turn else " ", _style(AMBER))
     line.append(f"{GLYPHS[seat.colour]} ", _style(SEATS[seat.colour], bold=True))
     crown = " ♛" if seat.is_person and seat.member == table.host else ""
     note = _note(seat, scene.now_ms, wide=width >= 44)
-    out = table.position is not None and not table.position.owners.count(place)
+    out = table.position is not None and not table.position.owners.count(seat_index)
     name = seat.name + crown + (f" · {note}" if note and width >= 30 else "")
     line.append(_fitted(name, width - 3 - len(numbers)), _style(QUIET if note or out else TEXT, bold=turn))
     return line.append(numbers, _style(TEXT, bold=turn))
@@ -307,20 +309,20 @@ def _fitted(text: str, width: int) -> str:
     return set_cell_size(set_cell_size(text, max(0, width - 1)).rstrip() + "…", width)
 
 
-def _network_row(machine: NetworkRow, width: int) -> Text:
-    colour = {"host": AMBER, "gone": RED}.get(machine.role, GREEN)
-    rtt = f"{machine.rtt_ms:>4.0f} ms" if machine.rtt_ms is not None and width >= 30 else ""
+def _network_row(row: NetworkRow, width: int) -> Text:
+    colour = {"host": AMBER, "gone": RED}.get(row.role, GREEN)
+    rtt = f"{row.rtt_ms:>4.0f} ms" if row.rtt_ms is not None and width >= 30 else ""
     room = width - 9 - (8 if width >= 30 else 0)
-    line = Text("• ", _style(colour)).append(_fitted(machine.name, room), _style(TEXT))
-    return line.append(f" {machine.role:<6}", _style(colour)).append(rtt, _style(QUIET))
+    line = Text("• ", _style(colour)).append(_fitted(row.name, room), _style(TEXT))
+    return line.append(f" {row.role:<6}", _style(colour)).append(rtt, _style(QUIET))
 
 
 def _event_log(scene: Scene, width: int, room: int) -> list[Text]:
     """Return the most recent event log lines, word-wrapped, with the newest last."""
     lines: list[Text] = []
     table_lines = [_format_line(scene.table, line) for line in scene.table.lines[-room:]]
-    for words, colour in table_lines + [(text, GREEN) for text in scene.story]:
-        lines += [Text(part, _style(colour)) for part in _wrapped(words, width)]
+    for message, colour in table_lines + [(text, GREEN) for text in scene.story]:
+        lines += [Text(part, _style(colour)) for part in _wrapped(message, width)]
     return lines[-room:]
 
 
@@ -332,10 +334,10 @@ def _format_line(table: Table, line: Line) -> tuple[str, Colour]:
     return line.shown, AMBER if line.kind is LineKind.HOST else QUIET
 
 
-def _wrapped(words: str, width: int) -> list[str]:
+def _wrapped(text: str, width: int) -> list[str]:
     """Word-wrap text to `width` columns, truncating any word that is longer than a line."""
     lines = [""]
-    for word in words.split(" "):
+    for word in text.split(" "):
         longer = f"{lines[-1]} {word}".strip()
         if cell_len(longer) <= width:
             lines[-1] = longer

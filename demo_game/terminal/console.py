@@ -103,22 +103,22 @@ def _move_of(line: str, table: Table) -> Command:
     return EndTurn(table.turn, table.step)
 
 
-async def play_in_terminal(opening: SessionConfig, wishes: tuple[Command, ...], *, solo: bool) -> None:
+async def play_in_terminal(config: SessionConfig, setup_commands: tuple[Command, ...], *, solo: bool) -> None:
     """Host or join a game and play it in the terminal until `quit`, end of input or a shutdown signal."""
 
     async def work() -> None:
         agreement = Agreement()
-        async with open_session(opening, agreement) as member, trio.open_nursery() as nursery:
+        async with open_session(config, agreement) as member, trio.open_nursery() as nursery:
             # Catch up with the host first, so that a returning player sees the current table and not an empty one.
             await member.read_barrier()
-            seat = _TerminalPlayer(member, Player(member.id, opening.name), Console(highlight=False), agreement)
-            if opening.create and not solo:
+            seat = _TerminalPlayer(member, Player(member.id, config.name), Console(highlight=False), agreement)
+            if config.create and not solo:
                 ticket = await member.invite(uses=INVITE_USES)
                 seat.invitation = invitation_with(ticket)
                 seat.notify(seat.invitation)
-                await seat.give_code()
-            if opening.create:
-                nursery.start_soon(set_up_lobby, member, wishes, opening.journal)
+                await seat.create_short_code()
+            if config.create:
+                nursery.start_soon(set_up_lobby, member, setup_commands, config.journal)
             nursery.start_soon(seat.poll_table, solo)
             nursery.start_soon(seat.watch_events)
             await seat.read_commands()
@@ -168,7 +168,7 @@ class _TerminalPlayer:
         self._messages: deque[str] = deque(maxlen=LINES_KEPT)
         self._is_playing = False
 
-    async def give_code(self) -> None:
+    async def create_short_code(self) -> None:
         """Create and print a short code. If that fails, print the error; the ticket still works."""
         try:
             self.code = await self.member.short_code(uses=INVITE_USES)
@@ -214,12 +214,12 @@ class _TerminalPlayer:
                 self.member.close_short_code()
                 self.code = ""
             self._is_playing = table.phase is Phase.PLAY
-            place = table.seat_of(self.member.id, self.player.number)
-            nonce = self.player.nonce(table) if table.phase is Phase.REVEAL and place >= 0 else None
-            if nonce is not None and not table.seats[place].nonce:
+            seat_index = table.seat_of(self.member.id, self.player.number)
+            nonce = self.player.nonce(table) if table.phase is Phase.REVEAL and seat_index >= 0 else None
+            if nonce is not None and not table.seats[seat_index].nonce:
                 await self.send(Reveal(nonce))
             elif solo and table.phase is Phase.LOBBY and len(table.seats) >= table.options.players:
-                if not table.seats[place].nonce_hash:
+                if not table.seats[seat_index].nonce_hash:
                     await self.send(parse_command("ready", table, self.player))
                 await self.send(Start())
             elif shown is None or _visible_state(table) != _visible_state(shown) or self.banner:
@@ -272,7 +272,7 @@ class _TerminalPlayer:
             if line.strip() in ("help", "?"):
                 self.notify(HELP)
             elif line.strip() == "code":
-                await self.give_code()
+                await self.create_short_code()
             elif not line.strip():
                 await self.send(Back(b""))
                 self.show(table_of(self.member))

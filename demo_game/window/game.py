@@ -136,16 +136,16 @@ class Game:
             self.overlays.pop()
         self.focus = self.top.first_focus if self.overlays else ""
 
-    def toast(self, told: str) -> None:
+    def toast(self, message: str) -> None:
         """Show a message for a few seconds, replacing an identical toast if one is visible."""
         until = self.now() + TOAST_S
-        others = [each for each in self._toasts if each[0] != told]
-        self._toasts = [*others[-(TOASTS_MAX - 1) :], (told, until)]
+        others = [each for each in self._toasts if each[0] != message]
+        self._toasts = [*others[-(TOASTS_MAX - 1) :], (message, until)]
 
     @property
     def toast_messages(self) -> tuple[str, ...]:
         """The messages of the visible toasts, oldest first."""
-        return tuple(words for words, _ in self._toasts)
+        return tuple(text for text, _ in self._toasts)
 
     def copy(self, text: str) -> None:
         """Copy text to the clipboard."""
@@ -157,13 +157,13 @@ class Game:
 
         self._close_table(for_good=False)  # a window takes part in only one game at a time
         self.typed = ticket or ""
-        opening, wishes = self._opener(ticket, solo, folder)
+        opening, setup_commands = self._opener(ticket, solo, folder)
         opening = replace(opening, name=self.saved.settings.name or opening.name)
         before = tuple(self._links)
         self.link = Link(
             opening,
             self._services.wake,
-            setup_commands=wishes,
+            setup_commands=setup_commands,
             solo=solo,
             dev=self.dev,
             after=before,
@@ -257,13 +257,15 @@ class Game:
         )
         return True
 
-    def page(self, look: FrameContext) -> Page:
+    def page(self, frame_context: FrameContext) -> Page:
         """Build the current frame from the screen, its overlays and any toasts."""
-        look = replace(look, focus=self.focus, hover=self.hover, shows_focus=self.shows_focus, now=self.now())
-        below = look if not self.overlays else replace(look, focus="", hover="")
+        frame_context = replace(
+            frame_context, focus=self.focus, hover=self.hover, shows_focus=self.shows_focus, now=self.now()
+        )
+        below = frame_context if not self.overlays else replace(frame_context, focus="", hover="")
         page = self.screen.page(below)
         for number, overlay in enumerate(self.overlays):
-            shown = overlay.page(look if overlay is self.top else below)
+            shown = overlay.page(frame_context if overlay is self.top else below)
             lift = OVERLAY_LAYERS * (number + 1)
             page.items += [replace(item, layer=item.layer + lift) for item in shown.items]
             page.targets = shown.targets
@@ -277,12 +279,12 @@ class Game:
     def _write_toasts(self, page: Page) -> None:
         """Draw the toasts near the bottom of the window. If an overlay is open, they go lower to avoid it."""
         page.base = TOAST_LAYERS
-        y = page.look.height - (8.0 if self.overlays else 132.0)
-        for told, _ in reversed(self._toasts):
-            lines = page.wrapped(told, 16.0, 560.0)[:3]
-            width = max(page.look.measure(line, 16.0, False) for line in lines) + 40
+        y = page.frame_context.height - (8.0 if self.overlays else 132.0)
+        for message, _ in reversed(self._toasts):
+            lines = page.wrapped(message, 16.0, 560.0)[:3]
+            width = max(page.frame_context.measure(line, 16.0, False) for line in lines) + 40
             height = 20.0 + 22 * len(lines)
-            box = Box((page.look.width - width) / 2, y - height, width, height)
+            box = Box((page.frame_context.width - width) / 2, y - height, width, height)
             page.panel(box, (66, 52, 22), layer=0)
             for number, line in enumerate(lines):
                 middle = box.y + 21 + 22 * number

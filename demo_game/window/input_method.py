@@ -114,12 +114,12 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
         return typed if is_text else None, _key(symbol.value, event.xkey.keycode)
 
 
-def _key(symbol: int, place: int) -> int | None:
+def _key(symbol: int, keycode: int) -> int | None:
     """Convert an X11 keysym to a pyglet key symbol. Keysyms unknown to pyglet are identified by keycode."""
-    if not place or not symbol:
+    if not keycode or not symbol:
         return None
     small = symbol + 32 if 65 <= symbol <= 90 else symbol  # convert to lowercase, since Shift changes the keysym
-    return small if small in keys._key_names else int(keys.user_key(place))
+    return small if small in keys._key_names else int(keys.user_key(keycode))
 
 
 def _xlib() -> Any:

@@ -96,30 +96,30 @@ class WindowOptions:
 class GameWindow(TypingWindow):
     """The main game window, which redraws only when its content changes."""
 
-    def __init__(self, wish: WindowOptions) -> None:
-        pyglet.options.dpi_scaling = dpi_scaling(in_pixels=wish.place is not None)
-        self._size = wish.size
-        if wish.place is None:
-            self._size = fitting(wish.size, pyglet.display.get_display().get_default_screen())
+    def __init__(self, options: WindowOptions) -> None:
+        pyglet.options.dpi_scaling = dpi_scaling(in_pixels=options.place is not None)
+        self._size = options.size
+        if options.place is None:
+            self._size = fitting(options.size, pyglet.display.get_display().get_default_screen())
         width, height = self._size
         config = pyglet.gl.Config(double_buffer=True, sample_buffers=0, samples=0)  # type: ignore[abstract]
         super().__init__(
-            width, height, wish.title, resizable=True, config=config, vsync=True, visible=False, file_drops=True
+            width, height, options.title, resizable=True, config=config, vsync=True, visible=False, file_drops=True
         )
         self.set_minimum_size(*SIZE_MIN)
         self._painter = Painter()
-        self._sounds = Sounds(on=wish.sound)
-        self._probe = Probe(wish.probe) if wish.probe is not None else None
-        self._shots = ScreenshotRequests(wish.shots) if wish.shots is not None else None
-        self._frame_s = wish.frame_s
+        self._sounds = Sounds(on=options.sound)
+        self._probe = Probe(options.probe) if options.probe is not None else None
+        self._shots = ScreenshotRequests(options.shots) if options.shots is not None else None
+        self._frame_s = options.frame_s
         self._dirty, self._drawn_at = True, -1e9
         self._due: float | None = None
-        self.game = Game(wish.saved, wish.opener, self._services(), dev=wish.dev)
+        self.game = Game(options.saved, options.opener, self._services(), dev=options.dev)
         self.game.show(Menu(self.game))
-        wish.first(self.game)
+        options.first(self.game)
         self.set_visible(True)
-        if wish.place is not None:  # X11 window managers choose their own position when a window is first shown
-            self.set_location(*wish.place)
+        if options.place is not None:  # X11 window managers choose their own position when a window is first shown
+            self.set_location(*options.place)
         self._fit()
 
     def _services(self) -> Services:
@@ -388,12 +388,12 @@ class GameWindow(TypingWindow):
 GameWindow.register_event_type("on_wake")
 
 
-def run(wish: WindowOptions) -> None:
+def run(options: WindowOptions) -> None:
     """Open the window, and block until it has closed and the game has shut down."""
-    settings = wish.saved.settings
-    window = GameWindow(wish)
-    if wish.ends_with is not None:
-        wish.ends_with(window)
+    settings = options.saved.settings
+    window = GameWindow(options)
+    if options.ends_with is not None:
+        options.ends_with(window)
     pyglet.clock.schedule_interval(window.on_poll_timer, POLL_S)
     if settings.fullscreen:
         window.set_fullscreen(True)

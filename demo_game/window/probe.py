@@ -58,7 +58,7 @@ class Probe:
         if self._input is not None and self._input[1] is not None and table is not self._input[1]:
             self._answers.append((time.perf_counter() - self._input[0]) * 1_000)
             self._input = None
-        pixels = size[0] / page.look.width
+        pixels = size[0] / page.frame_context.width
         boxes = {t.name: [v * pixels for v in (t.box.x, t.box.y, t.box.width, t.box.height)] for t in page.targets}
         facts = {
             "frame": self._frames,
@@ -70,7 +70,7 @@ class Probe:
             "focus": game.focus,
             "size": size,
             "targets": boxes,
-            "texts": [[text.words, text.layer] for text, _ in painter.widths()],
+            "texts": [[text.text, text.layer] for text, _ in painter.widths()],
             "table": None if game.link is None else _facts(game, game.link, pixels),
         }
         beside = self._path.with_suffix(".new")
@@ -99,7 +99,7 @@ def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:
         "seat": position.seat if position else -1,
         "round": position.round if position else 0,
         "position": rules.position_text(position) if position else "",
-        "banner": [banner.tone, banner.words] if banner is not None else [],
+        "banner": [banner.tone, banner.text] if banner is not None else [],
         "moves": [_move(change) for change in link.host_changes.recent],
         "pending": type(link.pending).__name__ if link.pending is not None else "",
         "ticket": link.ticket,

@@ -85,7 +85,7 @@ def has_display() -> bool:
     )
 
 
-def show(looks: DisplayOptions, first: LaunchOptions, table: TableOf, named: str | None) -> None:
+def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: str | None) -> None:
     """Open the window and block until it closes.
 
     Args:
@@ -99,14 +99,14 @@ def show(looks: DisplayOptions, first: LaunchOptions, table: TableOf, named: str
     try:
         from demo_game.window import main  # noqa: PLC0415 - imports pyglet, which opens a display
     except Exception as error:  # pyglet's platform-specific errors have no common base class
-        words = " ".join(str(error).split()) or type(error).__name__
-        raise OSError(f"cannot open a window: {words}; use --terminal or --headless") from error
+        text = " ".join(str(error).split()) or type(error).__name__
+        raise OSError(f"cannot open a window: {text}; use --terminal or --headless") from error
 
     saved = Saved(first.auto)
     saved.settings = replace(
         saved.settings,
-        animation=looks.animation or saved.settings.animation,
-        low_motion=saved.settings.low_motion if looks.low_motion is None else looks.low_motion,
+        animation=display.animation or saved.settings.animation,
+        low_motion=saved.settings.low_motion if display.low_motion is None else display.low_motion,
     )
     if named is not None:
         saved.settings = replace(saved.settings, name=named)
@@ -123,12 +123,12 @@ def show(looks: DisplayOptions, first: LaunchOptions, table: TableOf, named: str
             opener=opener,
             saved=saved,
             first=begin,
-            size=looks.size,
-            sound=looks.sound,
-            dev=looks.dev,
-            probe=looks.probe,
-            place=looks.place,
-            shots=looks.shots,
+            size=display.size,
+            sound=display.sound,
+            dev=display.dev,
+            probe=display.probe,
+            place=display.place,
+            shots=display.shots,
             frame_s=1 / 60 if first.auto is None else AUTO_FRAME_S,
             ends_with=lambda window: close_on_signals(window.close_soon),
         )
@@ -145,15 +145,15 @@ class _Opener:
     def __call__(
         self, ticket: str | None, solo: bool, folder: Path | None
     ) -> tuple[TableOpening, tuple[Command, ...]]:
-        wishes: tuple[Command, ...] = ()
+        setup_commands: tuple[Command, ...] = ()
         if self._template is None:
-            self._template, wishes = self._table()
+            self._template, setup_commands = self._table()
         # Reuse the initial data folder until it holds a game, so that failed joins do not each create a folder.
         first = self._template.data
         data = folder or (new_data_folder(self._named) if has_game(first) else first)
-        founds = ticket is None and folder is None
-        opening = replace(self._template, data=data, ticket=ticket, create=founds)
-        return opening, (wishes or self._from_menu(solo)) if founds else ()
+        creates = ticket is None and folder is None
+        opening = replace(self._template, data=data, ticket=ticket, create=creates)
+        return opening, (setup_commands or self._from_menu(solo)) if creates else ()
 
     def _from_menu(self, solo: bool) -> tuple[Command, ...]:
         from demo_game.play.session import lobby_setup_commands  # noqa: PLC0415 - imports the failover library

@@ -53,8 +53,8 @@ def init(file: Path, members: str, expect: int | None, name: str | None) -> None
     except failover.UsageError as error:
         raise click.ClickException(str(error)) from None
     except FileExistsError:
-        words = f"{file} already exists; to create a new, separate cluster, delete the file first"
-        raise click.ClickException(words) from None
+        message = f"{file} already exists; to create a new, separate cluster, delete the file first"
+        raise click.ClickException(message) from None
     except OSError as error:
         raise click.ClickException(f"{file}: {error.strerror}") from None
     click.echo(
@@ -163,8 +163,8 @@ def run(
     except failover.UsageError as error:
         raise click.BadParameter(str(error), param_hint="--check-http") from None
 
-    def runner(told: Mapping[str, str]) -> CommandRunner:
-        return CommandRunner(list(command), {**os.environ, **told}, stop_within, tuple(checks))
+    def runner(variables: Mapping[str, str]) -> CommandRunner:
+        return CommandRunner(list(command), {**os.environ, **variables}, stop_within, tuple(checks))
 
     _run(options, runner)
 
@@ -175,8 +175,8 @@ def _run(options: dict[str, Any], make_runner: Callable[[Mapping[str, str]], Com
         cluster = read_cluster_file(options["file"])
         port = options["port"] or cluster.group.port()
         folder = None if options["ephemeral"] else options["folder"] or _data_folder(cluster.name)
-        place = LocalConfig(name=options["name"], port=port, folder=folder, http=_http(options["http"], port))
-        trio.run(partial(run_machine, cluster, place, make_runner))
+        local = LocalConfig(name=options["name"], port=port, folder=folder, http=_http(options["http"], port))
+        trio.run(partial(run_machine, cluster, local, make_runner))
     except failover.FailoverError as error:
         raise click.ClickException(str(error)) from None
 

@@ -99,19 +99,19 @@ def member_options(command: _F) -> _F:
 @click.option("--json", "as_json", is_flag=True, help="Print the member's full status as JSON.")
 def status(file: Path, at: str | None, as_json: bool) -> None:
     """Show the members and the host of the cluster in FILE."""
-    said = Client(file, at).fetch("GET", "/status")
+    body = Client(file, at).fetch("GET", "/status")
     if as_json:
-        click.echo(said)
+        click.echo(body)
         return
-    known = json.loads(said)
+    known = json.loads(body)
     table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
     for head in ("machine", "role", "round trip", "voter"):
         table.add_column(head)
     # Only the host communicates with every member, so other members cannot tell which of their peers are offline.
     knows_all = known["host"] in (None, known["member"])
     for each in known["members"]:
-        is_silent = not each["is_connected"] and knows_all
-        role = "host" if each["is_host"] else "offline" if is_silent else "member"
+        is_offline = not each["is_connected"] and knows_all
+        role = "host" if each["is_host"] else "offline" if is_offline else "member"
         trip = f"{each['round_trip_ms']:.1f} ms" if each["round_trip_ms"] is not None else ""
         table.add_row(Text(each["name"]), role, trip, "yes" if each["kind"] == "voter" else "no")
     Console().print(table)
@@ -148,10 +148,10 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
 
     Each line of output is one JSON object.
     """
-    for name, said in Client(file, at).events(f"/kv?watch&prefix={quote(prefix, safe='')}"):
+    for name, data in Client(file, at).events(f"/kv?watch&prefix={quote(prefix, safe='')}"):
         if name != "present":
             # Always write JSON as UTF-8, regardless of the pipe's code page.
-            click.echo(json.dumps(said, ensure_ascii=False).encode("utf-8", "backslashreplace"))
+            click.echo(json.dumps(data, ensure_ascii=False).encode("utf-8", "backslashreplace"))
     raise click.ClickException("the member closed the connection")
 
 
@@ -198,11 +198,13 @@ def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
         cluster = read_cluster_file(file)
     except failover.UsageError as error:
         raise click.ClickException(str(error)) from None
-    places = members or tuple(_default_http_address(place) for place in cluster.group.addresses)
+    addresses = members or tuple(_default_http_address(address) for address in cluster.group.addresses)
 
     async def show() -> None:
         async with trio.open_nursery() as nursery:
-            serve = partial(serve_monitor, [f"http://{each}" for each in places], port=port, token=cluster.token)
+            serve = partial(
+                serve_monitor, [f"http://{each}" for each in addresses], port=port, token=cluster.token
+            )
             url = await nursery.start(serve)
             click.echo(f"{url}/#token={cluster.token}")
 
@@ -213,7 +215,7 @@ def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
             raise click.ClickException(str(group.exceptions[0])) from None
 
 
-def _default_http_address(place: str) -> str:
+def _default_http_address(udp_address: str) -> str:
     """Return a machine's default HTTP address, which uses the port after its UDP port."""
-    host, _, port = place.rpartition(":")
+    host, _, port = udp_address.rpartition(":")
     return f"{host}:{int(port) + 1}"

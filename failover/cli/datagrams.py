@@ -31,45 +31,49 @@ def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) 
 
     `payload` is either an encrypted datagram, or a decrypted one from a capture file that the library wrote.
     """
-    said: Description = {"type": "foreign", "size": len(payload)}
+    description: Description = {"type": "foreign", "size": len(payload)}
     if len(payload) < HEADER_SIZE or payload[1:4] != bytes([VERSION, 0, 0]) or len(payload) > DATAGRAM_SIZE_MAX:
-        return said
+        return description
     if payload[0] in _UNSEALED:
         name, indices = _UNSEALED[payload[0]]
-        said["type"] = name
-        return said | {field: payload[at : at + 4].hex() for field, at in indices.items()}
+        description["type"] = name
+        return description | {field: payload[at : at + 4].hex() for field, at in indices.items()}
     if payload[0] not in (TYPE_DATA, TYPE_OPENED):
-        return said
-    said |= {"type": "DATA", "channel": payload[4:8].hex(), "counter": int.from_bytes(payload[8:16], "little")}
+        return description
+    description |= {
+        "type": "DATA",
+        "channel": payload[4:8].hex(),
+        "counter": int.from_bytes(payload[8:16], "little"),
+    }
     if not is_whole:
-        return said | {"frames": None, "why": "truncated: only the beginning was captured"}
+        return description | {"frames": None, "why": "truncated: only the beginning was captured"}
     content = payload[HEADER_SIZE:] if payload[0] == TYPE_OPENED else keys.open_untrusted(payload)
     if content is None:
-        return said | {"frames": None, "why": "sealed: no matching decryption key"}
-    said["size"] = HEADER_SIZE + len(content) + TAG_SIZE
+        return description | {"frames": None, "why": "sealed: no matching decryption key"}
+    description["size"] = HEADER_SIZE + len(content) + TAG_SIZE
     try:
         found, unknown = frames.parse_untrusted(content)
     except MalformedBytes as error:
-        return said | {"frames": None, "why": f"malformed: {error}"}
+        return description | {"frames": None, "why": f"malformed: {error}"}
     listed = [_frame(frame, keys) for frame in found]
     if unknown is not None:
         listed.append({"frame": f"unknown type {unknown}: remaining frames skipped"})
-    return said | {"frames": listed}
+    return description | {"frames": listed}
 
 
 def _frame(frame: frames.Frame, keys: KeyRing) -> Description:
-    said: Description = {"frame": type(frame).__name__}
+    description: Description = {"frame": type(frame).__name__}
     fields: dict[str, Any] = frame._asdict()
     for name, value in fields.items():
         if isinstance(frame, frames.Message | frames.Join) and name == "body":
-            said["message"] = _message(frame.body)
+            description["message"] = _message(frame.body)
         elif isinstance(frame, frames.Open) and name == "header":
-            said["message"] = _message(frame.header) if frame.header else None
+            description["message"] = _message(frame.header) if frame.header else None
         elif name == "datagram":  # a relayed datagram, which has its own layer of encryption
-            said[name] = describe_untrusted(value, keys)
+            description[name] = describe_untrusted(value, keys)
         else:
-            said[name] = to_json_value(value)
-    return said
+            description[name] = to_json_value(value)
+    return description
 
 
 def _message(body: bytes) -> Description:

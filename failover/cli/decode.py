@@ -43,14 +43,14 @@ def decode(file: BinaryIO, keys: TextIO | None, as_json: bool) -> None:
         _read_keys(keys, ring)
     try:
         for datagram in pcap.read_untrusted(file):
-            said = describe_untrusted(datagram.payload, ring, is_whole=datagram.is_whole)
+            description = describe_untrusted(datagram.payload, ring, is_whole=datagram.is_whole)
             ends = {"time": datagram.time, "from": str(datagram.source), "to": str(datagram.target)}
-            counts[said["type"]] += 1
-            counts["sealed"] += said["type"] == "DATA" and said["frames"] is None
+            counts[description["type"]] += 1
+            counts["sealed"] += description["type"] == "DATA" and description["frames"] is None
             if as_json:
-                click.echo(json.dumps(ends | said))
+                click.echo(json.dumps(ends | description))
             else:
-                for line in _lines(ends, said):
+                for line in _lines(ends, description):
                     console.print(line)
     except MalformedBytes as error:
         raise click.ClickException(f"{_name(file)}: {error}") from error
@@ -72,18 +72,18 @@ def _name(file: BinaryIO | TextIO) -> str:
     return str(getattr(file, "name", "the file"))
 
 
-def _lines(ends: Description, said: Description) -> Iterator[Text]:
+def _lines(ends: Description, description: Description) -> Iterator[Text]:
     """Format a datagram as text: one header line, then one line per frame."""
     moment = datetime.fromtimestamp(ends["time"], UTC)
     line = Text.assemble(
-        (f"{moment:%H:%M:%S.%f}", "dim"), f"  {ends['from']} > {ends['to']}  ", (said["type"], "bold")
+        (f"{moment:%H:%M:%S.%f}", "dim"), f"  {ends['from']} > {ends['to']}  ", (description["type"], "bold")
     )
     named = ("channel", "counter", "sender_index", "receiver_index", "size")
-    line.append("".join(f"  {name} {said[name]}" for name in named if name in said))
-    if "why" in said:
-        line.append(f"  ({said['why']})", "red")
+    line.append("".join(f"  {name} {description[name]}" for name in named if name in description))
+    if "why" in description:
+        line.append(f"  ({description['why']})", "red")
     yield line
-    for frame in said.get("frames") or ():
+    for frame in description.get("frames") or ():
         yield from _frame_lines(frame, "    ")
 
 

@@ -93,11 +93,11 @@ class _BufferedFileHandler(logging.handlers.RotatingFileHandler):
 class _JsonFormatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         """Format a record as a JSON object, with the time as a Unix timestamp."""
-        said: dict[str, object] = {
+        fields: dict[str, object] = {
             "time": round(record.created, 3),
             "level": record.levelname.lower(),
             "message": record.getMessage(),
         }
         if record.exc_info:
-            said["error"] = self.formatException(record.exc_info)
-        return json.dumps(said, ensure_ascii=False)
+            fields["error"] = self.formatException(record.exc_info)
+        return json.dumps(fields, ensure_ascii=False)

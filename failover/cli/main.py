@@ -61,11 +61,11 @@ class Commands(click.Group):
 def _not_installed(name: str, missing: str | None) -> click.Command:
     @click.command(name, context_settings={"ignore_unknown_options": True})
     @click.argument("arguments", nargs=-1)
-    def say_so(arguments: tuple[str, ...]) -> None:
+    def report_missing(arguments: tuple[str, ...]) -> None:
         """Requires the `service` extra: pip install 'failover[service]'."""
         raise click.ClickException(f"{missing} is not installed: pip install 'failover[service]'")
 
-    return say_so
+    return report_missing
 
 
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})

@@ -114,8 +114,8 @@ def witness(
         given = [str(click.prompt("Ticket", hide_input=True))]
     with _plain_output():
         _print_line("", f"storing games in {folder}; to add a game, put its ticket in {folder / TICKETS}")
-        was_told_to_end = trio.run(_serve, server, given)
-    if not was_told_to_end:
+        was_signaled = trio.run(_serve, server, given)
+    if not was_signaled:
         raise click.ClickException(
             "no games to witness: none of the tickets worked, and the folder has no stored games"
         )
@@ -169,13 +169,13 @@ def _settings(file: BinaryIO | None) -> Settings:
 
 async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
     """Run the server. Return True if a signal stopped it, or False if it had no games to serve."""
-    was_told_to_end = False
+    was_signaled = False
 
     async def wait_for_signal() -> None:
-        nonlocal was_told_to_end
+        nonlocal was_signaled
         with trio.open_signal_receiver(*_SIGNALS) as signals:
             async for _ in signals:
-                was_told_to_end = True
+                was_signaled = True
                 _print_line(
                     "", "shutting down; this witness remains a member and will resume its games when restarted"
                 )
@@ -185,7 +185,7 @@ async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
         nursery.start_soon(wait_for_signal)
         await server.run(tickets)
         nursery.cancel_scope.cancel()
-    return was_told_to_end
+    return was_signaled
 
 
 def _print_line(cluster: str, line: str) -> None:

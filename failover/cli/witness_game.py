@@ -65,10 +65,10 @@ class WitnessedGame:
         output: Called with each line of log output.
     """
 
-    def __init__(self, path: Path, options: Options, say: Callable[[str], None]) -> None:
+    def __init__(self, path: Path, options: Options, output: Callable[[str], None]) -> None:
         self._path = path
         self._options = options
-        self._log = GameLog(say, trio.current_time)
+        self._log = GameLog(output, trio.current_time)
         self._ticket: NewTicket | None = None
         """The ticket to use for the next attempt to open the witness."""
         self._scope = trio.CancelScope()
@@ -183,10 +183,10 @@ class WitnessedGame:
                 return transport
         raise PortInUse(f"all ports from {ports[0]} to {ports[-1]} are in use; give --ports a larger range")
 
-    def _report_ticket_result(self, was_useful: bool) -> None:
+    def _report_ticket_result(self, succeeded: bool) -> None:
         ticket, self._ticket = self._ticket, None
         if ticket is not None:
-            ticket.done(was_useful)
+            ticket.done(succeeded)
 
 
 def _has_connected_peer(witness: failover.Witness) -> bool:

@@ -27,8 +27,8 @@ class GameLog:
         clock: Returns the current time in seconds.
     """
 
-    def __init__(self, say: Callable[[str], None], clock: Callable[[], float]) -> None:
-        self._output = say
+    def __init__(self, output: Callable[[str], None], clock: Callable[[], float]) -> None:
+        self._output = output
         self._clock = clock
         self._lines = TokenBucket(LINES_PER_S, LINES_BURST, clock())
         self._suppressed = 0
@@ -70,11 +70,11 @@ class GameLog:
         return was_removed
 
     async def _watch_storage(self, witness: failover.Witness) -> None:
-        trouble = ""
+        error = ""
         while True:
-            before, trouble = trouble, witness.status().storage_error
-            if trouble != before:
-                self.write(f"storage error: {trouble}" if trouble else "storage recovered")
+            before, error = error, witness.status().storage_error
+            if error != before:
+                self.write(f"storage error: {error}" if error else "storage recovered")
             await trio.sleep(POLL_INTERVAL_S)
 
     def _line(self, event: failover.Event) -> str:

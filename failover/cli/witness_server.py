@@ -36,11 +36,11 @@ class WitnessServer:
         output: Called with a game's short ID (empty for the server itself) and a line of output.
     """
 
-    def __init__(self, folder: Path, options: Options, say: Callable[[str, str], None]) -> None:
+    def __init__(self, folder: Path, options: Options, output: Callable[[str, str], None]) -> None:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         self._folder = folder
         self._options = options
-        self._output = say
+        self._output = output
         self.games: dict[str, WitnessedGame] = {}
         """The games that are running or being joined, keyed by hexadecimal cluster ID."""
         self._pending_lookups = 0
@@ -64,7 +64,7 @@ class WitnessServer:
         """
         async with trio.open_nursery() as self._nursery:
             for name in self._stored():
-                self._begin(name, None)
+                self._start_game(name, None)
             for _ in range(2):  # let the resumed games rebind their previous ports before new games pick one
                 await trio.lowlevel.checkpoint()
             for ticket in tickets:
@@ -89,10 +89,10 @@ class WitnessServer:
             if name in self.games:
                 self.games[name].use_ticket(new)
             else:
-                self._begin(name, new)
+                self._start_game(name, new)
 
-    def _record_ticket_result(self, was_useful: bool) -> None:
-        self._has_served |= was_useful
+    def _record_ticket_result(self, succeeded: bool) -> None:
+        self._has_served |= succeeded
 
     async def _look_up(self, code: str, done: TicketCallback) -> None:
         bind = self._options.bind
@@ -106,7 +106,7 @@ class WitnessServer:
         finally:
             self._pending_lookups -= 1
 
-    def _begin(self, name: str, ticket: NewTicket | None) -> None:
+    def _start_game(self, name: str, ticket: NewTicket | None) -> None:
         if len(self.games) >= GAMES_MAX:
             self._output(
                 name[:8], f"cannot serve this game: this process has reached its limit of {GAMES_MAX} games"

@@ -43,10 +43,10 @@ class TicketFolder:
             ticket worked, or False if it did not.
     """
 
-    def __init__(self, folder: Path, take: Callable[[str, Callable[[bool], None]], None]) -> None:
+    def __init__(self, folder: Path, on_ticket: Callable[[str, Callable[[bool], None]], None]) -> None:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         self._folder = folder
-        self._take = take
+        self._on_ticket = on_ticket
         self._seen: dict[Path, int] = {}
         """The modification time of each ticket file when it was last read. A file is reread only if it changes."""
 
@@ -67,16 +67,16 @@ class TicketFolder:
             self._seen[path] = status.st_mtime_ns
             with path.open("rb") as file:
                 text = decode_text(file.read(FILE_SIZE_MAX), "replace")
-            self._take(text, lambda was_useful: _remove(path, was_useful=was_useful))
+            self._on_ticket(text, lambda was_useful: _remove(path, succeeded=was_useful))
 
 
 def _is_ticket(path: Path) -> bool:
     return not path.name.startswith(".") and not path.name.endswith((REFUSED, ".tmp")) and path.is_file()
 
 
-def _remove(path: Path, *, was_useful: bool) -> None:
+def _remove(path: Path, *, succeeded: bool) -> None:
     with suppress(OSError):
-        if was_useful:
+        if succeeded:
             path.unlink()
         else:
             path.replace(path.with_name(path.name + REFUSED))

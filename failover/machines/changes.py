@@ -54,9 +54,9 @@ class Listeners:
 
     def notify(self) -> None:
         """Call every listener, logging any exception that a listener raises."""
-        for heard in list(self._listeners.values()):
+        for listener in list(self._listeners.values()):
             try:
-                heard()
+                listener()
             except Exception:  # a listener's error (for example, from a closed window) must not stop the member
                 log.exception("a state change listener raised an exception")
 
@@ -71,7 +71,7 @@ class Listeners:
             del self._listeners[key]
 
 
-async def wait_until(member: failover.Member, hub: Listeners, condition: Callable[[], object]) -> None:
+async def wait_until(member: failover.Member, listeners: Listeners, condition: Callable[[], object]) -> None:
     """Wait until `condition()` is true, checking it again after each change to the replicated state.
 
     Raises Closed if the member stops first.
@@ -80,18 +80,20 @@ async def wait_until(member: failover.Member, hub: Listeners, condition: Callabl
     while not condition():
         member.check_open()
         event = trio.Event()
-        with hub.listening(event.set), trio.move_on_after(POLL_INTERVAL_S):
+        with listeners.listening(event.set), trio.move_on_after(POLL_INTERVAL_S):
             await event.wait()
 
 
-async def wait_for_index(member: failover.Member, hub: Listeners, index: Callable[[], int], reached: int) -> None:
+async def wait_for_index(
+    member: failover.Member, listeners: Listeners, index: Callable[[], int], reached: int
+) -> None:
     """Wait until this member has applied the command at log index `reached`.
 
     `index` is a function that returns the last applied log index. `reached` comes from the command's reply, so the
     command is already committed. This function therefore returns normally even if the member stops first.
     """
     with suppress(failover.Closed):
-        await wait_until(member, hub, lambda: index() >= reached)
+        await wait_until(member, listeners, lambda: index() >= reached)
 
 
 # --- replies: a status code, the log index at which the command was applied, and an optional payload ---

@@ -263,14 +263,14 @@ class Queue:
     async def _request_item(self, topic: str, coded: bytes) -> Item | None:
         while True:
             try:
-                taker = await self._ensure_registered()
-                code, index, rest = await self._request(encode(queue_machine.TAKE, taker, coded))
+                consumer = await self._ensure_registered()
+                code, index, rest = await self._request(encode(queue_machine.TAKE, consumer, coded))
             except failover.OutcomeUnknown:
                 raise failover.Closed(
                     "this member is closed; any items that it held will be redelivered"
                 ) from None
             if code == NO_CONSUMER:
-                self._clear_registration(taker)
+                self._clear_registration(consumer)
                 continue
             # Either this consumer or a faster one took the item. In both cases, wait until this member has applied
             # the command, so that `get` no longer sees the item as available.
@@ -280,7 +280,7 @@ class Queue:
                 return None
             self._renewed_at = trio.current_time()
             number_, body = rest.number_untrusted(), rest.rest()
-            return Item(self, taker, topic, number_, body)
+            return Item(self, consumer, topic, number_, body)
 
     async def finish(self, taker: bytes, item: int) -> None:
         """Acknowledge item number `item` for the consumer whose key is `taker`. Use `Item.done` instead."""
@@ -290,8 +290,8 @@ class Queue:
         """Return item number `item`, held by the consumer `taker`, to the queue. Use `Item.nack` instead."""
         await self._start_background(partial(self._settle, queue_machine.BACK, taker, item)).wait()
 
-    async def _settle(self, kind: int, taker: bytes, item: int) -> None:
-        code, index, _ = await self._request(encode(kind, taker, number(item)))
+    async def _settle(self, kind: int, consumer: bytes, item: int) -> None:
+        code, index, _ = await self._request(encode(kind, consumer, number(item)))
         if code == NOT_HELD:
             raise NotHeld(f"this process no longer holds item {item}")
         await self._wait_applied(index)
@@ -329,8 +329,8 @@ class Queue:
         if self._is_closed:
             raise failover.Closed("this queue is closed; open it again")
 
-    def _clear_registration(self, taker: bytes) -> None:
-        if self._consumer == taker:
+    def _clear_registration(self, consumer: bytes) -> None:
+        if self._consumer == consumer:
             self._consumer = None
 
     async def tend(self) -> None:
@@ -355,15 +355,15 @@ class Queue:
                 continue
 
     async def _renew(self) -> None:
-        taker = self._consumer
-        if taker is None or trio.current_time() < self._renewed_at + self._hold_s / 3:
+        consumer = self._consumer
+        if consumer is None or trio.current_time() < self._renewed_at + self._hold_s / 3:
             return
-        if self.view.holds_any(taker):
-            code, _, _ = await self._request(encode(queue_machine.RENEW, taker), self._hold_s / 3)
+        if self.view.holds_any(consumer):
+            code, _, _ = await self._request(encode(queue_machine.RENEW, consumer), self._hold_s / 3)
             if code == DONE:
                 self._renewed_at = trio.current_time()
             else:
-                self._clear_registration(taker)
+                self._clear_registration(consumer)
 
     async def _remove_dead_consumers(self) -> None:
         """Ask the state machine to remove consumers that have timed out or whose member has left the cluster.
@@ -374,14 +374,16 @@ class Queue:
         view, now = self.view, trio.current_time()
         if view.time_us != self._time_seen[0]:
             self._time_seen = (view.time_us, now)
-        takers = [(key, taker) for key, taker in view.takers if view.holds_any(key)]
-        if not takers:
+        consumers = [(key, consumer) for key, consumer in view.takers if view.holds_any(key)]
+        if not consumers:
             return
         members = {each.member for each in self.member.status().members}
-        left = [key for key, taker in takers if taker.member not in members and _is_member_id(taker.member)]
+        left = [
+            key for key, consumer in consumers if consumer.member not in members and _is_member_id(consumer.member)
+        ]
         gone = left[: queue_machine.GONE_MAX]
         time_s = view.time_us / 1_000_000 + now - self._time_seen[1]
-        due_s = min(taker.until_us for _, taker in takers) / 1_000_000
+        due_s = min(consumer.until_us for _, consumer in consumers) / 1_000_000
         if not self.member.is_host:
             gone, due_s = [], due_s + OVERDUE_S
         if gone or time_s > due_s:
@@ -404,12 +406,12 @@ class Queue:
                 await self._request(encode(queue_machine.BYE, taker))
 
 
-def _is_member_id(taker: bytes) -> bool:
+def _is_member_id(owner: bytes) -> bool:
     """Return True if `owner`, the id that a consumer was registered under, is a member id.
 
     Other consumers, such as HTTP clients, are not members, so they are removed only when they time out.
     """
-    return len(taker) == MEMBER_ID_SIZE
+    return len(owner) == MEMBER_ID_SIZE
 
 
 def _topic(topic: str) -> bytes:

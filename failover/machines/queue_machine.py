@@ -102,7 +102,7 @@ class QueueMachine:
         for key, item in self._state.held.items():
             self._account_for(item)
             self._hash.add(key)
-        for key, taker in self._state.takers.items():
+        for key, taker in self._state.consumers.items():
             self._hash.add(key, taker.encode())
 
     def digest(self) -> bytes:
@@ -126,10 +126,10 @@ class QueueMachine:
         hold_us = reader.number_untrusted(8, round(HOLD_MAX_S * 1_000_000))
         reader.end_untrusted()
         state = self._state
-        for key, taker in state.takers.items():  # the tree is immutable, so removals do not affect this loop
-            if taker.member == sender:
+        for key, consumer in state.consumers.items():  # the tree is immutable, so removals do not affect this loop
+            if consumer.member == sender:
                 self._remove_consumer(key)
-        if len(state.takers) >= CONSUMERS_MAX:
+        if len(state.consumers) >= CONSUMERS_MAX:
             return self._reply(FULL)
         hold_us = max(hold_us, round(HOLD_MIN_S * 1_000_000))
         key = number(state.index)
@@ -222,36 +222,36 @@ class QueueMachine:
 
     def _touch_consumer(self, key: bytes, sender: bytes) -> bool:
         """Restart a consumer's timeout. Return False if it does not exist or does not belong to `sender`."""
-        taker = self._state.takers.get(key)
-        if taker is None or taker.member != sender:
+        consumer = self._state.consumers.get(key)
+        if consumer is None or consumer.member != sender:
             return False
-        self._hash.remove(key, taker.encode())
-        self._set_consumer(key, Consumer(sender, taker.hold_us, self._state.time_us + taker.hold_us))
+        self._hash.remove(key, consumer.encode())
+        self._set_consumer(key, Consumer(sender, consumer.hold_us, self._state.time_us + consumer.hold_us))
         return True
 
-    def _set_consumer(self, key: bytes, taker: Consumer) -> None:
-        self._state.takers = self._state.takers.put(key, taker)
-        self._hash.add(key, taker.encode())
-        self._due_us = min(self._due_us, taker.until_us)
+    def _set_consumer(self, key: bytes, consumer: Consumer) -> None:
+        self._state.consumers = self._state.consumers.put(key, consumer)
+        self._hash.add(key, consumer.encode())
+        self._due_us = min(self._due_us, consumer.until_us)
 
     def _expire_consumers(self) -> None:
         state = self._state
         if state.time_us < self._due_us:
             return
-        for key, taker in state.takers.items():
-            if taker.until_us <= state.time_us:
+        for key, consumer in state.consumers.items():
+            if consumer.until_us <= state.time_us:
                 self._remove_consumer(key)
         # If there are no consumers, this is 0. The next command then scans again, and so takes into account any
         # consumer that has registered since.
-        self._due_us = min((taker.until_us for _, taker in state.takers.items()), default=0)
+        self._due_us = min((consumer.until_us for _, consumer in state.consumers.items()), default=0)
 
     def _remove_consumer(self, key: bytes) -> None:
         """Remove a consumer, and make the items that it holds available for delivery again."""
-        taker = self._state.takers.get(key)
-        if taker is None:
+        consumer = self._state.consumers.get(key)
+        if consumer is None:
             return
-        self._state.takers = self._state.takers.without(key)
-        self._hash.remove(key, taker.encode())
+        self._state.consumers = self._state.consumers.without(key)
+        self._hash.remove(key, consumer.encode())
         for held, item in self._state.held.items(key):
             if not held.startswith(key):
                 break

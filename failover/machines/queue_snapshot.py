@@ -22,10 +22,10 @@ def snapshot_chunks(state: State) -> Iterator[bytes]:
 
 def _parts(state: State) -> Iterator[bytes]:
     yield _FORMAT + number(state.index) + number(state.time_us)
-    for tree in (state.takers, state.ready, state.held):
+    for tree in (state.consumers, state.ready, state.held):
         yield number(len(tree))
-    for key, taker in state.takers.items():
-        yield key + taker.encode()
+    for key, consumer in state.consumers.items():
+        yield key + consumer.encode()
     for _, item in state.ready.items():
         yield _coded(item)
     for key, item in state.held.items():
@@ -40,8 +40,8 @@ def read(chunks: Iterable[bytes]) -> State:
     """Parse a snapshot written by `snapshot_chunks`. Raises MalformedBytes if it is invalid."""
     source, state = ChunkReader(chunks, _FORMAT), State()
     state.index, state.time_us = source.number(), source.number()
-    takers, ready, held = source.number(), source.number(), source.number()
-    state.takers = Tree.from_sorted(_check_ascending(_consumers(source, takers), source))
+    consumer_count, ready, held = source.number(), source.number(), source.number()
+    state.consumers = Tree.from_sorted(_check_ascending(_consumers(source, consumer_count), source))
     state.ready = Tree.from_sorted(_check_ascending(_ready(source, ready), source))
     state.held = Tree.from_sorted(_check_ascending(_held(source, held), source))
     source.end()

@@ -49,7 +49,7 @@ def ready_key(topic: bytes, item: int = 0) -> bytes:
 class State:
     """The queue's complete state. Its collections are immutable, so a shallow copy is a consistent snapshot."""
 
-    __slots__ = ("counts", "held", "index", "ready", "takers", "time_us")
+    __slots__ = ("consumers", "counts", "held", "index", "ready", "time_us")
 
     def __init__(self) -> None:
         self.index = 0
@@ -60,7 +60,7 @@ class State:
         """The number of items waiting for delivery in each topic. Topics with no waiting items are omitted."""
         self.held: Tree[Item] = Tree()
         """Delivered but unacknowledged items, keyed by the consumer's key followed by the item's number."""
-        self.takers: Tree[Consumer] = Tree()
+        self.consumers: Tree[Consumer] = Tree()
 
     def copy(self) -> State:
         """Return a shallow copy that later commands do not affect."""
@@ -126,7 +126,7 @@ class QueueView:
     @property
     def takers(self) -> tuple[tuple[bytes, Consumer], ...]:
         """The registered consumers, as `(key, consumer)` pairs."""
-        return tuple(self._state.takers.items())
+        return tuple(self._state.consumers.items())
 
     def holds_any(self, taker: bytes) -> bool:
         """Return True if the consumer with the key `taker` holds at least one item."""

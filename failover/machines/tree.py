@@ -30,10 +30,10 @@ class _Node:
 
     __slots__ = ("children", "height", "keys")
 
-    def __init__(self, height: int, keys: tuple[bytes, ...], below: tuple[Any, ...]) -> None:
+    def __init__(self, height: int, keys: tuple[bytes, ...], children: tuple[Any, ...]) -> None:
         self.height = height
         self.keys = keys
-        self.children = below
+        self.children = children
 
 
 class Tree(Generic[V]):

@@ -144,13 +144,13 @@ def has_wrong_relay_sender(source: AnyAddress, member: MemberId) -> bool:
     return type(source) is RelayedAddress and source.member != short_id(member)
 
 
-def kind_of(place: AnyAddress | None) -> str:
+def kind_of(address: AnyAddress | None) -> str:
     """Describe an address for display: "lan", "direct" (over the internet), "relayed", or "" for None."""
-    if place is None:
+    if address is None:
         return ""
-    if isinstance(place, RelayedAddress):
+    if isinstance(address, RelayedAddress):
         return "relayed"
-    return "direct" if ipaddress.ip_address(place.ip).is_global else "lan"
+    return "direct" if ipaddress.ip_address(address.ip).is_global else "lan"
 
 
 def is_safe_target(claimed: Address, own: Iterable[Address]) -> bool:

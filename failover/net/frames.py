@@ -150,7 +150,7 @@ class Unreliable(NamedTuple):
     follows.
     """
 
-    way: Direction
+    direction: Direction
     generation: bytes
     term: int
     body: bytes
@@ -221,7 +221,7 @@ def open_snapshot(transfer: int, size: int, digest: bytes, header: bytes) -> byt
 
 def accept(transfer: int, below: int, bitmap: int) -> bytes:
     """Encode an ACCEPT frame. `below` and `bitmap` have the same meaning as in an ACK."""
-    return _arrived(ACCEPT, transfer, below, bitmap)
+    return _pack_ack_fields(ACCEPT, transfer, below, bitmap)
 
 
 def chunk(transfer: int, number: int, data: bytes) -> bytes:
@@ -231,10 +231,10 @@ def chunk(transfer: int, number: int, data: bytes) -> bytes:
 
 def ack(transfer: int, below: int, bitmap: int) -> bytes:
     """Encode an ACK frame, omitting the bitmap's trailing zero bytes."""
-    return _arrived(ACK, transfer, below, bitmap)
+    return _pack_ack_fields(ACK, transfer, below, bitmap)
 
 
-def _arrived(kind: int, transfer: int, below: int, bitmap: int) -> bytes:
+def _pack_ack_fields(kind: int, transfer: int, below: int, bitmap: int) -> bytes:
     raw = bitmap.to_bytes((bitmap.bit_length() + 7) // 8, "little")
     return _ACK.pack(kind, transfer, below, len(raw)) + raw
 
@@ -249,9 +249,9 @@ def candidate_addresses(candidates: tuple[Address, ...]) -> bytes:
     return bytes([ADDRESSES]) + addresses.pack_list(candidates)
 
 
-def unreliable(way: Direction, generation: bytes, term: int, body: bytes) -> bytes:
+def unreliable(direction: Direction, generation: bytes, term: int, body: bytes) -> bytes:
     """Encode an UNRELIABLE frame. `body` must be 1 to `UNRELIABLE_SIZE_MAX` bytes."""
-    return _UNRELIABLE.pack(UNRELIABLE, way, generation, term, len(body)) + body
+    return _UNRELIABLE.pack(UNRELIABLE, direction, generation, term, len(body)) + body
 
 
 def relay(direction: int, member: bytes, datagram: bytes) -> bytes:
@@ -299,10 +299,10 @@ def parse_untrusted(data: bytes) -> tuple[list[Frame], int | None]:
 
 
 def _take(data: bytes, offset: int, size: int) -> bytes:
-    piece = data[offset : offset + size]
-    if len(piece) != size:
+    part = data[offset : offset + size]
+    if len(part) != size:
         raise MalformedBytes("truncated frame")
-    return piece
+    return part
 
 
 def _read_ping(data: bytes, offset: int) -> tuple[Frame, int]:
@@ -340,7 +340,7 @@ def _read_open(data: bytes, offset: int) -> tuple[Frame, int]:
 
 
 def _read_accept(data: bytes, offset: int) -> tuple[Frame, int]:
-    arrived, offset = _read_arrived(data, offset)
+    arrived, offset = _read_ack_fields(data, offset)
     return Accept(*arrived), offset
 
 
@@ -351,11 +351,11 @@ def _read_chunk(data: bytes, offset: int) -> tuple[Frame, int]:
 
 
 def _read_ack(data: bytes, offset: int) -> tuple[Frame, int]:
-    arrived, offset = _read_arrived(data, offset)
+    arrived, offset = _read_ack_fields(data, offset)
     return Ack(*arrived), offset
 
 
-def _read_arrived(data: bytes, offset: int) -> tuple[tuple[int, int, int], int]:
+def _read_ack_fields(data: bytes, offset: int) -> tuple[tuple[int, int, int], int]:
     _, transfer, below, size = _ACK.unpack_from(data, offset)
     if size > BITMAP_SIZE_MAX:
         raise MalformedBytes("ACK")
@@ -376,11 +376,11 @@ def _read_addresses(data: bytes, offset: int) -> tuple[Frame, int]:
 
 
 def _read_unreliable(data: bytes, offset: int) -> tuple[Frame, int]:
-    _, way, generation, term, size = _UNRELIABLE.unpack_from(data, offset)
-    if way not in _DIRECTIONS or not 1 <= size <= UNRELIABLE_SIZE_MAX:
+    _, direction, generation, term, size = _UNRELIABLE.unpack_from(data, offset)
+    if direction not in _DIRECTIONS or not 1 <= size <= UNRELIABLE_SIZE_MAX:
         raise MalformedBytes("UNRELIABLE")
     offset += _UNRELIABLE.size
-    return Unreliable(_DIRECTIONS[way], generation, term, _take(data, offset, size)), offset + size
+    return Unreliable(_DIRECTIONS[direction], generation, term, _take(data, offset, size)), offset + size
 
 
 _DIRECTIONS = {way.value: way for way in Direction}

@@ -15,7 +15,7 @@ from failover.ids import ClusterId, Generation, MemberId
 from failover.net import message_log
 from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
 from failover.net.crypto import cookies, handshake, noise
-from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, SealedIncarnation, sealed_run
+from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, SealedIncarnation, seal_incarnation
 from failover.net.datagram import (
     DATAGRAM_SIZE_MAX,
     EXIT_NOTICE_HEADER,
@@ -75,9 +75,9 @@ class Peers:
         entropy: Callable[[int], bytes],
         timings: NetTimings | None = None,
         addresses: tuple[Address, ...] = (),
-        guest_kinds: frozenset[type] = frozenset(),
+        join_kinds: frozenset[type] = frozenset(),
         open_sink: OpenSink = _memory_sink,
-        note_key: Callable[[int, bytes], None] | None = None,
+        log_key: Callable[[int, bytes], None] | None = None,
         met: Mapping[MemberId, SealedIncarnation] = MappingProxyType({}),
     ) -> None:
         newest = (secrets,) if isinstance(secrets, Secrets) else tuple(secrets[:SECRETS_MAX])
@@ -93,16 +93,16 @@ class Peers:
             addresses=addresses[:ADDRESSES_MAX],
             secrets=newest,
             codec=codec,
-            guest_kinds=guest_kinds,
+            join_kinds=join_kinds,
             transmit=transmit,
             entropy=entropy,
             timings=timings or NetTimings(),
             open_sink=open_sink,
-            note_key=note_key,
+            log_key=log_key,
             on_relayed=self.datagram_received,
             on_new_address=self._advertise_addresses,
         )
-        run = sealed_run(private_key, incarnation, entropy(NONCE_SIZE))
+        run = seal_incarnation(private_key, incarnation, entropy(NONCE_SIZE))
         self._context.copy_detector = CopyDetector(
             private_key, run, previous_incarnation, met, self._context.counters
         )
@@ -117,7 +117,7 @@ class Peers:
         # The main loop reads these lists and clears them in place. It must not replace them.
         self.inbox = self._context.inbox
         """Messages from members, with their senders, in order of arrival."""
-        self.guest_inbox = self._context.guest_inbox
+        self.join_inbox = self._context.join_inbox
         """Messages from joiners or, while this process is itself joining, from the member that it contacted."""
         self.snapshot_inbox = self._context.snapshot_inbox
         """The fully received snapshots, as (sender, header, result of storing the snapshot)."""
@@ -141,7 +141,7 @@ class Peers:
         Entries in `restarted` do not count.
         """
         return bool(
-            self.inbox or self.guest_inbox or self.exit_notices or self.snapshot_inbox or self.snapshots_done
+            self.inbox or self.join_inbox or self.exit_notices or self.snapshot_inbox or self.snapshots_done
         )
 
     @property
@@ -150,7 +150,7 @@ class Peers:
         deadline = self._context.deadline
         if deadline is None:
             deadline = float("inf")
-            for table in (self._members, self._responder.guests, self._contacts):
+            for table in (self._members, self._responder.joiners, self._contacts):
                 for peer in table.values():
                     if peer.deadline < deadline:  # noqa: PLR1730 (`min` takes three times as long)
                         deadline = peer.deadline
@@ -177,20 +177,20 @@ class Peers:
             departed: Removed members that still get replies. They may send messages, but no other data.
             former: Members from before a forced recovery. They may send JOIN frames, but no other data.
         """
-        self._responder.note_members(members)
+        self._responder.record_members(members)
         roles = dict.fromkeys(former, PeerRole.FORMER) | dict.fromkeys(departed, PeerRole.DEPARTED)
         roles |= dict.fromkeys(members, PeerRole.MEMBER)
         for member in [member for member in self._members if member not in roles]:
             self._members.pop(member).close()
             self._context.unreliable.forget(member)
-        for member, hints in {**former, **departed, **members}.items():
+        for member, addresses in {**former, **departed, **members}.items():
             if member == self.member:
                 continue
             peer = self._members.get(member)
             if peer is None:
-                self._members[member] = Peer(self._context, member, roles[member], hints)
+                self._members[member] = Peer(self._context, member, roles[member], addresses)
             else:
-                peer.addresses.known = hints
+                peer.addresses.known = addresses
                 peer.set_role(roles[member])
         for member in [member for member in self._context.observed if member not in self._members]:
             del self._context.observed[member]
@@ -302,7 +302,7 @@ class Peers:
             for peer in table.values():
                 if now >= peer.deadline:
                     peer.tick(now)
-        if any(now >= guest.deadline for guest in self._responder.guests.values()):
+        if any(now >= joiner.deadline for joiner in self._responder.joiners.values()):
             self._responder.tick(now)
 
     # Sending.
@@ -372,7 +372,7 @@ class Peers:
 
     # Joining.
 
-    def connect_as_guest(
+    def connect_as_joiner(
         self, contact: MemberId, addresses: tuple[Address, ...], invite: tuple[bytes, bytes] | None, now: float
     ) -> None:
         """Connect, as a joiner, to the member `contact` that the ticket names.
@@ -388,7 +388,7 @@ class Peers:
         peer.initiator.wanted_at = now
         peer.initiator.start(now)
 
-    def send_as_guest(self, contact: MemberId, message: object, now: float) -> None:
+    def send_as_joiner(self, contact: MemberId, message: object, now: float) -> None:
         """Send a message from this joiner to the member that it contacted. It must fit in one datagram."""
         peer = self._contacts.get(contact)
         if peer is None:
@@ -396,18 +396,18 @@ class Peers:
             return
         peer.send_join(self._context.codec.encode(message), now)
 
-    def send_to_guest(self, guest: MemberId, message: object, now: float) -> None:
+    def send_to_joiner(self, joiner: MemberId, message: object, now: float) -> None:
         """Send a message to a joiner, or to a member on another branch (generation) of the cluster's history.
 
         The message must fit in one datagram.
         """
-        peer = self._responder.guests.get(guest) or self._members.get(guest)
+        peer = self._responder.joiners.get(joiner) or self._members.get(joiner)
         if peer is None:
             self.counters["send: no such guest"] += 1
             return
         peer.send_join(self._context.codec.encode(message), now)
 
-    def disconnect_as_guest(self) -> None:
+    def disconnect_as_joiner(self) -> None:
         """Close this joiner's connections to the members it contacted, after it has joined or given up."""
         for peer in self._contacts.values():
             peer.close()
@@ -451,25 +451,25 @@ class Peers:
         """
         return any(peer.receiver.active for peer in self._members.values())
 
-    def holds_invite(self, guest: MemberId, invite: bytes) -> bool:
+    def holds_invite(self, joiner: MemberId, invite: bytes) -> bool:
         """Return whether a joiner has proved that it knows the secret of this invite.
 
         This returns True for a former member that is rejoining, which needs no invite.
         """
-        peer = self._responder.guests.get(guest)
+        peer = self._responder.joiners.get(joiner)
         return peer is None or invite in peer.invites
 
-    def last_heard(self, member: MemberId) -> float | None:
+    def last_received_at(self, member: MemberId) -> float | None:
         """Return when the last authenticated datagram from a member arrived, or None if none has.
 
         The time is on the same clock as the `now` arguments of the other methods.
         """
         peer = self._members.get(member)
-        return peer.last_heard if peer else None
+        return peer.last_received_at if peer else None
 
     def peer_name(self, member: MemberId) -> str:
         """Return the name that a member or joiner reports, or "" if unknown. Use it only for display."""
-        peer = self._members.get(member) or self._responder.guests.get(member)
+        peer = self._members.get(member) or self._responder.joiners.get(member)
         return peer.name if peer else ""
 
     def links(self, now: float) -> dict[MemberId, LinkStatus]:

@@ -254,11 +254,11 @@ def interface_ips(families: list[socket.AddressFamily]) -> list[str]:
             if name not in up or entry.family not in families:
                 continue
             ip = ipaddress.ip_address(entry.address.partition("%")[0])
-            place = (ip.is_loopback, str(ip) not in routed, families.index(socket.AddressFamily(entry.family)))
+            rank = (ip.is_loopback, str(ip) not in routed, families.index(socket.AddressFamily(entry.family)))
             if ip.is_link_local and ip.version == 4:
-                unrouted[str(ip)] = place
+                unrouted[str(ip)] = rank
             elif not (ip.is_link_local or ip.is_multicast or ip.is_unspecified):
-                found[str(ip)] = place
+                found[str(ip)] = rank
     if all(is_loopback for is_loopback, _, _ in found.values()):
         found |= unrouted
     return sorted(found, key=lambda text: found[text])

@@ -100,10 +100,10 @@ class Ticket:
 
     def text(self) -> str:
         """Encode the ticket as a string that `Ticket.parse` can read."""
-        people = b"".join(_pack_contact(each) for each in self.contacts)
+        contacts = b"".join(_pack_contact(each) for each in self.contacts)
         head = _HEAD.pack(
             self.version,
-            _HEAD.size + len(people) + CHECKSUM_SIZE,
+            _HEAD.size + len(contacts) + CHECKSUM_SIZE,
             self.cluster,
             self.entry_key,
             self.invite_id,
@@ -111,7 +111,7 @@ class Ticket:
             self.expires_at,
             len(self.contacts),
         )
-        return PREFIX + _to_base32(head + people + _checksum(head + people))
+        return PREFIX + _to_base32(head + contacts + _checksum(head + contacts))
 
     def text_within(self, size: int) -> str:
         """Encode the ticket in at most `size` characters, omitting members from the end of `contacts` as needed.

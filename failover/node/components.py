@@ -59,7 +59,7 @@ class Components:
     def __init__(
         self,
         *,
-        opened: StartupState,
+        startup: StartupState,
         storage: Storage,
         transport: OpenedTransport,
         machine: StateMachine,
@@ -70,9 +70,9 @@ class Components:
         events: EventQueue,
         nursery: trio.Nursery,
     ) -> None:
-        self.opened = opened
+        self.startup = startup
         self.transport = transport
-        me, clock, real = opened.identity.member, surroundings.clock, transport.real
+        me, clock, real = startup.identity.member, surroundings.clock, transport.real
         stored = storage.load()
         self.replica = Replica(machine, surroundings.level)
         if stored.snapshot is not None:
@@ -86,8 +86,8 @@ class Components:
             rng=surroundings.dice,
             now=clock(),
         )
-        opened.peers.unreliable.limit(settings.unreliable_peer_bytes_per_s, settings.unreliable_bytes_per_s)
-        self.engine = engine = Engine(core, opened.peers, transport.transport, clock)
+        startup.peers.unreliable.limit(settings.unreliable_peer_bytes_per_s, settings.unreliable_bytes_per_s)
+        self.engine = engine = Engine(core, startup.peers, transport.transport, clock)
         self.loop = loop = MainLoop(me, engine, transport.transport, clock)
         self.lifecycle = Lifecycle(events)
         self.context = context = NodeContext(
@@ -100,9 +100,9 @@ class Components:
 
         # Components for membership and peer discovery.
         names = DnsCache(surroundings.resolve, clock, allow_loopback=transport.is_on_loopback)
-        self.requests = RequestClient(context, opened.incarnation)
-        self.directory = PeerDirectory(context, opened, stored.entries, names)
-        self.own_address = OwnAddress(context, opened, real, self.requests)
+        self.requests = RequestClient(context, startup.incarnation)
+        self.directory = PeerDirectory(context, startup, stored.entries, names)
+        self.own_address = OwnAddress(context, startup, real, self.requests)
         self.joiners = Joiners(context, self.requests)
         self.own_short_code = OwnShortCode(surroundings, nursery, lan_bind_address(real))
         self.lan_search = self._lan_search()
@@ -120,10 +120,10 @@ class Components:
         self.approval = JoinApproval(context)
         self.server = ServerRunner(context, self.approval, self.unreliable, serve)
         self.fitness = FitnessWatch(
-            own=fitness,
-            look=surroundings.look_at_computer,
+            custom=fitness,
+            sample=surroundings.look_at_computer,
             round_trips_s=self.round_trips_s,
-            set_hint=lambda hint: engine.with_core(lambda core, _: core.set_fitness(hint)),
+            set_score=lambda hint: engine.with_core(lambda core, _: core.set_fitness(hint)),
         )
         self.lifecycle.shutdown_callbacks = (
             engine.stop,
@@ -139,13 +139,13 @@ class Components:
         is given.
         """
         context = self.context
-        open_board = context.surroundings.open_board
-        if open_board is None and isinstance(self.transport.real, UdpTransport):
-            open_board = ZeroconfMdns
-        if open_board is None or not context.settings.lan_discovery:
+        open_mdns = context.surroundings.open_board
+        if open_mdns is None and isinstance(self.transport.real, UdpTransport):
+            open_mdns = ZeroconfMdns
+        if open_mdns is None or not context.settings.lan_discovery:
             return None
         lan_search = LanSearch(
-            context, self.transport, open_board, lambda: self.directory.active, self.directory.retry
+            context, self.transport, open_mdns, lambda: self.directory.active, self.directory.retry
         )
         self.directory.lan_addresses = lan_search.addresses_of
         return lan_search

@@ -32,20 +32,20 @@ from failover.state.log_records import Admit, AdmitWitness, Caller, RemoveMember
 class Dispatcher:
     """Implements the engine's `Listener`: applies committed entries, and routes messages to the components."""
 
-    def __init__(self, parts: Components) -> None:
-        self._parts = parts
-        self._me = parts.context.me
-        self._emit = parts.context.events.put
+    def __init__(self, components: Components) -> None:
+        self._components = components
+        self._me = components.context.me
+        self._emit = components.context.events.put
         self._view: CoreView | None = None
-        self._version = parts.opened.known.version
+        self._version = components.startup.known.version
         """The latest application version of the cluster that has been reported to the application, so that
         `VersionRaised` is emitted once per upgrade.
         """
-        parts.replica.on_action = self._on_action
+        components.replica.on_action = self._on_action
 
     def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
         """Propagate a change of leader, term or membership to the components."""
-        parts, before, self._view = self._parts, self._view, view
+        parts, before, self._view = self._components, self._view, view
         if before is None or (view.leader, view.term) != (before.leader, before.term):
             parts.requests.set_host(view.host, view.term)
             parts.unreliable.set_leader(view.leader, view.term)
@@ -56,7 +56,7 @@ class Dispatcher:
 
     def on_effects(self, effects: Effects, received_snapshot: object) -> None:
         """Act on the Raft core's output: apply entries, handle snapshots and reads, and start or stop hosting."""
-        parts = self._parts
+        parts = self._components
         if effects.stop_host is not None:
             parts.host_changes.on_stop_host(effects.stop_host)
             parts.server.stop(effects.stop_host)
@@ -83,13 +83,13 @@ class Dispatcher:
 
     def after_iteration(self) -> None:
         """If this member is the host, start any queued membership change that is no longer blocked."""
-        if (changes := self._parts.server.changes) is not None:
+        if (changes := self._components.server.changes) is not None:
             changes.advance()
 
     # --- applying log entries ---
 
     def _apply(self, entries: tuple[Entry, ...]) -> None:
-        parts, replica, divergence = self._parts, self._parts.replica, self._parts.divergence
+        parts, replica, divergence = self._components, self._components.replica, self._components.divergence
         session, cluster_info, has_membership = parts.server.session, replica.cluster_info, False
         commits = session.commits if session is not None else {}
         for entry, record in zip(entries, replica.kinds.records_of(entries), strict=True):
@@ -116,8 +116,8 @@ class Dispatcher:
 
     def _answer(self, caller: Caller, reply: bytes | None) -> None:
         if caller.member == self._me and reply is not None:
-            self._parts.requests.on_applied(caller, reply)
-        if (session := self._parts.server.session) is not None:
+            self._components.requests.on_applied(caller, reply)
+        if (session := self._components.server.session) is not None:
             session.answer(caller, reply)
 
     def _on_action(self, action: SystemAction, before: ClusterInfo, after: ClusterInfo) -> None:
@@ -125,16 +125,16 @@ class Dispatcher:
             name = after.members[action.info.member].name
             self._emit(MemberJoined(action.info.member, name, isinstance(action, AdmitWitness)))
         elif isinstance(action, RemoveMember):
-            self._parts.lifecycle.was_removed |= action.member == self._me
+            self._components.lifecycle.was_removed |= action.member == self._me
             self._emit(MemberLeft(action.member, before.name_of(action.member), action.is_removal))
 
     def _on_restored(self) -> None:
-        self._parts.directory.sync()
+        self._components.directory.sync()
         self._report_version()
-        self._parts.lifecycle.changed.unpark_all()
+        self._components.lifecycle.changed.unpark_all()
 
     def _report_version(self) -> None:
-        cluster_info = self._parts.replica.cluster_info
+        cluster_info = self._components.replica.cluster_info
         if cluster_info is not None and cluster_info.version > self._version:
             self._version = cluster_info.version
             self._emit(VersionRaised(cluster_info.version))
@@ -143,7 +143,7 @@ class Dispatcher:
 
     def on_message(self, sender: MemberId, message: object) -> None:
         """Route a non-Raft message to the component that handles it. The sender may be this member itself."""
-        parts = self._parts
+        parts = self._components
         match message:
             case _ if sender in parts.engine.departed:
                 self._on_departed_message(sender, message)
@@ -175,23 +175,23 @@ class Dispatcher:
         cluster's history).
         """
         if isinstance(message, JoinRequest):
-            self._parts.joiners.on_request(sender, message)
-        elif isinstance(message, Lineage) and self._parts.generations.is_relative(sender):
-            self._parts.generations.on_lineage(sender, message)
+            self._components.joiners.on_request(sender, message)
+        elif isinstance(message, Lineage) and self._components.generations.is_relative(sender):
+            self._components.generations.on_lineage(sender, message)
         # Drop anything else, such as a late response to this member's own join request, or a `Lineage` message
         # from a peer that was never a member.
         else:
-            self._parts.engine.counters["guest: message not allowed"] += 1
+            self._components.engine.counters["guest: message not allowed"] += 1
 
     def _on_departed_message(self, sender: MemberId, message: object) -> None:
         if isinstance(message, AskIntroduction):
-            self._parts.directory.notify_removed(sender)
+            self._components.directory.notify_removed(sender)
         else:
-            self._parts.engine.counters["departed: message not allowed"] += 1
+            self._components.engine.counters["departed: message not allowed"] += 1
 
     def _on_removed(self, index: int) -> None:
         """Stop this member, because a peer reports that it was removed at or before log index `index`."""
-        parts, cluster_info = self._parts, self._parts.replica.cluster_info
+        parts, cluster_info = self._components, self._components.replica.cluster_info
         if index <= parts.replica.applied_index and cluster_info is not None and self._me in cluster_info.members:
             # The removal notice is stale: this member has applied the log up to that index and is still in the
             # cluster.

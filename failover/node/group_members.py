@@ -56,12 +56,12 @@ class GroupMembers:
     host also removes members that have been replaced.
     """
 
-    def __init__(self, parts: Components, line: BootstrapChannel) -> None:
-        self._parts, self._channel = parts, line
-        note = parts.context.storage.get_note(NOTE_FOUNDING)
+    def __init__(self, components: Components, channel: BootstrapChannel) -> None:
+        self._components, self._channel = components, channel
+        note = components.context.storage.get_note(NOTE_FOUNDING)
         founded = BOOTSTRAP_CODEC.decode_untrusted(note) if note is not None else None
         self._founding = founded.founding if isinstance(founded, ClusterCreated) else None
-        self._host_deadline = parts.loop.clock() + FIRST_HOST_S
+        self._host_deadline = components.loop.clock() + FIRST_HOST_S
         self._hellos: dict[MemberId, float] = {}
         """When the last `Hello` arrived from each computer that is not an initial member of this cluster."""
         self._tickets: dict[MemberId, tuple[float, str]] = {}
@@ -69,7 +69,7 @@ class GroupMembers:
 
     async def run(self) -> NoReturn:
         """Handle bootstrap messages and remove members that have been replaced, until cancelled."""
-        clock, tidy_at = self._parts.loop.clock, 0.0
+        clock, prune_at = self._components.loop.clock, 0.0
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._channel.keep_resolving)
             while True:
@@ -82,15 +82,15 @@ class GroupMembers:
                                     "too few of the group's machines belong to this cluster to form a quorum"
                                 )
                         case NeverHadHost(cluster) if (
-                            cluster != self._cluster and self._parts.engine.view.leader is not None
+                            cluster != self._cluster and self._components.engine.view.leader is not None
                         ):
                             self._channel.send(OtherCluster(self._cluster), source)
                         case OtherCluster(cluster) if cluster != self._cluster and self._has_only_initial_entries:
                             self._give_up("the other machines created a cluster without this one")
                         case _:
                             pass
-                if clock() >= tidy_at:
-                    tidy_at = clock() + PRUNE_INTERVAL_S
+                if clock() >= prune_at:
+                    prune_at = clock() + PRUNE_INTERVAL_S
                     if self._has_only_initial_entries:
                         self._channel.send_to_all(NeverHadHost(self._cluster))
                     nursery.start_soon(self._prune)
@@ -98,7 +98,7 @@ class GroupMembers:
 
     @property
     def _cluster(self) -> ClusterId:
-        return self._parts.opened.identity.cluster
+        return self._components.startup.identity.cluster
 
     @property
     def _has_only_initial_entries(self) -> bool:
@@ -107,7 +107,7 @@ class GroupMembers:
         If so, no commit can have depended on this member.
         """
         founding = self._founding
-        return founding is not None and self._parts.engine.with_core(Core.status).last_index == len(
+        return founding is not None and self._components.engine.with_core(Core.status).last_index == len(
             founding.members
         )
 
@@ -118,14 +118,14 @@ class GroupMembers:
         That is the case if the log holds only the initial entries. It is also the case with in-memory storage,
         because such a cluster is lost anyway once most of its members have restarted.
         """
-        return self._has_only_initial_entries or type(self._parts.context.storage) is MemoryStorage
+        return self._has_only_initial_entries or type(self._components.context.storage) is MemoryStorage
 
     def _is_quorum_impossible(self, hello: Hello, now: float) -> bool:
         """Record a `Hello`, and return whether this cluster can no longer reach a quorum.
 
         A quorum is impossible when too many of the group's computers are running outside this cluster.
         """
-        if self._parts.engine.view.leader is not None:
+        if self._components.engine.view.leader is not None:
             self._host_deadline = now + FIRST_HOST_S
         if self._founding is None or hello.member not in {each.member for each in self._founding.members}:
             self._hellos[hello.member] = now
@@ -133,24 +133,24 @@ class GroupMembers:
         return now > self._host_deadline and 2 * (len(self._hellos) + 1) > self._channel.group.machines
 
     def _give_up(self, why: str) -> None:
-        self._parts.lifecycle.stop(FoundedElsewhere(f"{why}; use a new storage"))
+        self._components.lifecycle.stop(FoundedElsewhere(f"{why}; use a new storage"))
 
     async def _answer(self, hello: Hello, source: Address) -> None:
         """Reply to a `Hello` with `ClusterCreated` for an initial member, or else with a ticket or `NoHost`."""
         founding = self._founding
         if founding is not None and hello.member in {each.member for each in founding.members}:
             self._channel.send(ClusterCreated(founding), source)
-        elif self._parts.engine.view.leader is None:
+        elif self._components.engine.view.leader is None:
             self._channel.send(NoHost(), source)
-        elif self._parts.server.session is not None:
+        elif self._components.server.session is not None:
             with suppress(FailoverError):
                 self._channel.send(Welcome(hello.member, await self._ticket(hello.member)), source)
 
     async def _ticket(self, key: MemberId) -> str:
-        now = self._parts.loop.clock()
+        now = self._components.loop.clock()
         self._expire_tickets(now)
         if key not in self._tickets:
-            ticket = Ticket.parse(await self._parts.invites.open(1, 2 * TICKET_S))
+            ticket = Ticket.parse(await self._components.invites.open(1, 2 * TICKET_S))
             self._tickets.setdefault(key, (now, ticket.text_within(TICKET_SIZE_MAX)))
         return self._tickets[key][1]
 
@@ -159,28 +159,30 @@ class GroupMembers:
 
     async def _prune(self) -> None:
         """If this member is the host, remove at most one disconnected member that has been replaced."""
-        now = self._parts.loop.clock()
+        now = self._components.loop.clock()
         self._expire_tickets(now)
-        members = members_of(self._parts, self._parts.engine.view, self._parts.engine.with_core(Core.status))
-        is_here = {each.member: each.is_connected for each in members}
+        members = members_of(
+            self._components, self._components.engine.view, self._components.engine.with_core(Core.status)
+        )
+        connected = {each.member: each.is_connected for each in members}
         self._disconnected_since = {
             each: self._disconnected_since.get(each, now)
-            for each, is_connected in is_here.items()
+            for each, is_connected in connected.items()
             if not is_connected
         }
-        joined = {key for key in self._tickets if key in is_here}
+        joined = {key for key in self._tickets if key in connected}
         if (
-            self._parts.server.session is None
+            self._components.server.session is None
             or len(members) <= self._channel.group.machines
             or len(joined) < len(self._tickets)  # removing a member would invalidate tickets that are still unused
         ):
             return
         names = {each.name for each in members if each.is_connected}
-        are_all_here = sum(is_here.values()) >= self._channel.group.machines
+        is_group_complete = sum(connected.values()) >= self._channel.group.machines
         for each in members:
-            away_s = now - self._disconnected_since.get(each.member, now)
+            disconnected_s = now - self._disconnected_since.get(each.member, now)
             is_replaced = each.name in names or each.name == NOT_STARTED
-            if (is_replaced and away_s >= REPLACED_S) or (are_all_here and away_s >= GONE_S):
+            if (is_replaced and disconnected_s >= REPLACED_S) or (is_group_complete and disconnected_s >= GONE_S):
                 with suppress(FailoverError):
-                    await self._parts.requests.act(RemoveMember(each.member))
+                    await self._components.requests.act(RemoveMember(each.member))
                 return

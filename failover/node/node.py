@@ -71,17 +71,17 @@ async def _warm_up() -> None:
 class Node:
     """Starts and stops the components of one member."""
 
-    def __init__(self, parts: Components, line: BootstrapChannel | None = None) -> None:
+    def __init__(self, parts: Components, channel: BootstrapChannel | None = None) -> None:
         self.parts = parts
         self._nursery = parts.context.nursery
         self._loop_tasks: list[trio.CancelScope] = []
         self._leave_count = 0
         self._asleep = trio.CancelScope()
         self._group_members: GroupMembers | None = None
-        if line is not None:
+        if channel is not None:
             from failover.node import group_members  # noqa: PLC0415
 
-            self._group_members = group_members.GroupMembers(parts, line)
+            self._group_members = group_members.GroupMembers(parts, channel)
         parts.engine.listener = Dispatcher(parts)
         if parts.context.surroundings.look_on is not None:
             parts.context.surroundings.look_on(parts)
@@ -107,7 +107,7 @@ class Node:
                     self._nursery.start_soon(self._shielded, scope, task)
                 self._begin()
                 heartbeats = self._start_heartbeat_thread()
-                if self.parts.opened.has_joined:
+                if self.parts.startup.has_joined:
                     await self._wait_for_state()
                 # Skip the warm-up in a simulation, where imports take no virtual time.
                 if loop.clock is system_clock:
@@ -180,8 +180,8 @@ class Node:
     def _begin(self) -> None:
         """Connect to all known members, and run the first iteration of the main loop."""
         parts = self.parts
-        if parts.opened.rejoined is not None:
-            parts.context.events.put(parts.opened.rejoined)
+        if parts.startup.rejoined is not None:
+            parts.context.events.put(parts.startup.rejoined)
         parts.directory.sync()
         parts.directory.connect(parts.directory.active)
         parts.engine.listener.on_view(parts.engine.view, (parts.loop.clock(), 0.0))

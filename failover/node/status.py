@@ -142,17 +142,17 @@ CONNECTED_S = 2.0
 """A member counts as connected for this many seconds after its last valid datagram."""
 
 
-def status_of(parts: Components, epoch: Epoch | None) -> Status:
+def status_of(components: Components, epoch: Epoch | None) -> Status:
     """Return this member's status. `epoch` identifies its current period as host, or is None if it is not host."""
-    view, core = parts.engine.with_core(lambda core, now: (core.view(), core.status(now)))
-    cluster_info = parts.replica.cluster_info
+    view, core = components.engine.with_core(lambda core, now: (core.view(), core.status(now)))
+    cluster_info = components.replica.cluster_info
     # `failures_survived` also takes the previous Raft membership into account, because the other members might
     # still be using it if this leader failed now.
-    reachable = _reachable(parts, view.members) if view.role is Role.LEADER else None
+    reachable = _reachable(components, view.members) if view.role is Role.LEADER else None
     return Status(
-        member=parts.context.me,
-        name=parts.opened.info.name,
-        generation=parts.engine.generation,
+        member=components.context.me,
+        name=components.startup.info.name,
+        generation=components.engine.generation,
         role=view.role.value,
         term=view.term,
         epoch=epoch,
@@ -162,26 +162,26 @@ def status_of(parts: Components, epoch: Epoch | None) -> Status:
         applied_index=core.applied_index,
         durable_index=core.durable_index,
         snapshot_index=core.snapshot_index,
-        digest=parts.replica.cached_digest(),
-        members=members_of(parts, view, core),
+        digest=components.replica.cached_digest(),
+        members=members_of(components, view, core),
         left_behind=tuple(cluster_info.former) if cluster_info else (),
         failures_survived=None if reachable is None else min(m.survivable(reachable) for m in view.memberships),
         next_hosts=core.next_hosts,
         promise_ms=core.promise_s * 1_000,
-        timeline=tuple(parts.host_changes.timeline),
-        dropped=parts.dropped(),
+        timeline=tuple(components.host_changes.timeline),
+        dropped=components.dropped(),
         version=cluster_info.version if cluster_info else 0,
         level=cluster_info.level if cluster_info else 0,
-        trouble=parts.lifecycle.storage_error,
-        slow_snapshot_ms=parts.snapshots.watch.slow_ms,
-        inactive=parts.context.inactive_members(),
+        trouble=components.lifecycle.storage_error,
+        slow_snapshot_ms=components.snapshots.watch.slow_ms,
+        inactive=components.context.inactive_members(),
     )
 
 
-def members_of(parts: Components, view: CoreView, core: CoreStatus) -> tuple[MemberStatus, ...]:
+def members_of(components: Components, view: CoreView, core: CoreStatus) -> tuple[MemberStatus, ...]:
     """Return the status of each active member, as this member sees it."""
-    active = parts.context.active_members()
-    links, reachable = parts.engine.with_peers(Peers.links), _reachable(parts, active)
+    active = components.context.active_members()
+    links, reachable = components.engine.with_peers(Peers.links), _reachable(components, active)
     return tuple(
         MemberStatus(
             member=member,
@@ -199,11 +199,13 @@ def members_of(parts: Components, view: CoreView, core: CoreStatus) -> tuple[Mem
     )
 
 
-def _reachable(parts: Components, members: Iterable[MemberId]) -> set[MemberId]:
+def _reachable(components: Components, members: Iterable[MemberId]) -> set[MemberId]:
     def find(peers: Peers, now: float) -> set[MemberId]:
-        return {m for m in members if (heard := peers.last_heard(m)) is not None and now - heard < CONNECTED_S}
+        return {
+            m for m in members if (heard := peers.last_received_at(m)) is not None and now - heard < CONNECTED_S
+        }
 
-    return parts.engine.with_peers(find) | {parts.context.me}
+    return components.engine.with_peers(find) | {components.context.me}
 
 
 def _votes(member: MemberId, membership: Membership | None) -> bool:

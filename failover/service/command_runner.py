@@ -137,17 +137,17 @@ class CommandRunner:
 
     async def _run(self, host: failover.Host) -> int | None:
         """Run the command once and return its exit status, or None if the status is unknown."""
-        async with self._supervised(host) as line, trio.open_nursery() as nursery:
+        async with self._supervised(host) as connection, trio.open_nursery() as nursery:
             nursery.start_soon(self._report_lease, host)
             nursery.start_soon(self._keep_checking)
             try:
-                status = await _wait_for_exit(line)
+                status = await _wait_for_exit(connection)
             # This member is losing the host role. Ask the command to stop; the supervisor kills it if the lease
             # expires first.
             except trio.Cancelled:
                 with trio.CancelScope(shield=True), trio.move_on_after(self.stop_within_s + SUPERVISOR_TIMEOUT_S):
                     self._send(f"stop {self.stop_within_s}")
-                    await _wait_for_exit(line)
+                    await _wait_for_exit(connection)
                 raise
             nursery.cancel_scope.cancel()
         return status
@@ -165,16 +165,16 @@ class CommandRunner:
             await trio.sleep(0.01)
         ours, its = socket.socketpair()
         environment = {**self.environment, "FAILOVER_EPOCH": str(host.epoch.term)}
-        guard = [sys.executable, "-I", "-S", str(Path(command_supervisor.__file__)), str(its.fileno())]
-        command = [*guard, str(_lease_deadline(host)), *self.command]
+        supervisor = [sys.executable, "-I", "-S", str(Path(command_supervisor.__file__)), str(its.fileno())]
+        command = [*supervisor, str(_lease_deadline(host)), *self.command]
         with its:
             process = await trio.lowlevel.open_process(
                 command, stdin=-3, env=environment, pass_fds=(its.fileno(),), start_new_session=True
             )
         self._idle, self._socket = trio.Event(), ours
         try:
-            with trio.socket.from_stdlib_socket(ours) as line:
-                yield line
+            with trio.socket.from_stdlib_socket(ours) as connection:
+                yield connection
         finally:
             self._socket = None
             process.kill()  # The supervisor has either exited or hung by now. Killing it also kills the command.
@@ -203,12 +203,12 @@ class CommandRunner:
         failures, counts_at = 0, trio.current_time() + STARTUP_GRACE_S
         while self.checks:
             await trio.sleep(self.check_every_s)
-            wrong = " and ".join([words for check in self.checks if (words := await check())])
-            if not wrong:
+            problems = " and ".join([problem for check in self.checks if (problem := await check())])
+            if not problems:
                 counts_at = 0.0
-            failures = failures + 1 if wrong and trio.current_time() >= counts_at else 0
+            failures = failures + 1 if problems and trio.current_time() >= counts_at else 0
             if failures >= self.check_failures:
-                log.warning("health check failed for %s (%s); restarting it", self.name, wrong)
+                log.warning("health check failed for %s (%s); restarting it", self.name, problems)
                 self._was_unhealthy = True
                 self._send(f"stop {self.stop_within_s}")
                 return
@@ -244,14 +244,14 @@ async def propose_all(host: failover.Host) -> None:
         await request.propose()
 
 
-async def _wait_for_exit(line: trio.socket.SocketType) -> int | None:
+async def _wait_for_exit(connection: trio.socket.SocketType) -> int | None:
     """Wait for the supervisor to report the command's exit status, and return that status.
 
     Returns None if the supervisor exits without reporting a status.
     """
     received = b""
     with suppress(OSError):
-        while data := await line.recv(4096):
+        while data := await connection.recv(4096):
             received += data
             for each in received.split(b"\n")[:-1]:
                 if each.startswith(b"ended ") and each != b"ended None":

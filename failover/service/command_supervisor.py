@@ -105,8 +105,8 @@ def kill(processes: list[int]) -> None:
 class Supervisor:
     """Runs one command and stops it on request, or when the lease is about to expire."""
 
-    def __init__(self, line: socket.socket, until: float, command: list[str]) -> None:
-        self._socket, self._buffer = line, b""
+    def __init__(self, connection: socket.socket, until: float, command: list[str]) -> None:
+        self._socket, self._buffer = connection, b""
         self._until = until
         self._kill_at = math.inf
         self._has_sent_sigterm = False

@@ -41,7 +41,7 @@ class LocalConfig:
 
 
 async def run_machine(
-    cluster: ClusterFile, place: LocalConfig, make_runner: Callable[[Mapping[str, str]], CommandRunner] | None
+    cluster: ClusterFile, local: LocalConfig, make_runner: Callable[[Mapping[str, str]], CommandRunner] | None
 ) -> None:
     """Run this computer's member until a signal or `POST /stop` shuts it down.
 
@@ -57,18 +57,18 @@ async def run_machine(
     # A cluster of one computer needs no check, because its host's lease never expires.
     if make_runner is not None and cluster.group.machines > 1:
         check_lease(cluster.settings.timing)
-    runner = make_runner(_command_environment(cluster, place)) if make_runner is not None else None
+    runner = make_runner(_command_environment(cluster, local)) if make_runner is not None else None
     ending = trio.Event()
     async with open_unwrapping_nursery() as nursery:
         nursery.start_soon(_handle_signals, ending)
         nursery.start_soon(_shut_down, ending, runner, nursery.cancel_scope)
         while True:
             try:
-                await _run_member(cluster, place, runner, ending)
+                await _run_member(cluster, local, runner, ending)
                 break
             except failover.FoundedElsewhere as error:
                 log.warning("%s", error)
-                _delete_storage(place)
+                _delete_storage(local)
             except (failover.Unreachable, failover.NotAdmitted) as error:
                 log.warning("%s; retrying", error)
             await trio.sleep(RETRY_DELAY_S)
@@ -76,15 +76,15 @@ async def run_machine(
 
 
 async def _run_member(
-    cluster: ClusterFile, place: LocalConfig, runner: CommandRunner | None, ending: trio.Event
+    cluster: ClusterFile, local: LocalConfig, runner: CommandRunner | None, ending: trio.Event
 ) -> None:
     """Open the member and serve HTTP until the member stops."""
-    if place.folder is not None:
+    if local.folder is not None:
         try:
-            place.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            local.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         except OSError as error:
             raise failover.StorageFailed(
-                f"cannot create {place.folder}: {error.strerror}; choose a different --folder"
+                f"cannot create {local.folder}: {error.strerror}; choose a different --folder"
             ) from None
     # Turn off fast crash detection (the exit notice) if there is a command. The command keeps running until the
     # lease expires even if its member is killed, so the other members must not elect a new host any sooner.
@@ -92,16 +92,16 @@ async def _run_member(
     async with (
         failover.open_member(
             ServiceMachine(),
-            storage=place.folder / STORAGE if place.folder is not None else None,
+            storage=local.folder / STORAGE if local.folder is not None else None,
             group=cluster.group,
-            port=place.port,
-            name=place.name,
+            port=local.port,
+            name=local.name,
             serve=runner.serve if runner is not None else None,
             settings=settings,
         ) as member,
         open_unwrapping_nursery() as nursery,
     ):
-        bind, port = place.http
+        bind, port = local.http
         http = partial(serve_http, member, bind=bind, port=port, token=cluster.token, stop=ending.set)
         log.info("serving HTTP at %s", await nursery.start(http))
         async for event in member.events():
@@ -129,24 +129,24 @@ async def _shut_down(ending: trio.Event, runner: CommandRunner | None, everythin
     everything.cancel()
 
 
-def _command_environment(cluster: ClusterFile, place: LocalConfig) -> dict[str, str]:
-    bind, port = place.http
+def _command_environment(cluster: ClusterFile, local: LocalConfig) -> dict[str, str]:
+    bind, port = local.http
     here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
     here = f"[{here}]" if ":" in here else here
     # The mark identifies the command's processes. It is a hash keyed with the cluster's secret, because another
     # cluster on this computer may use the same member name.
-    mark = blake2s(f"{place.name}/{place.port}".encode(), key=cluster.group.secret[:32])
+    mark = blake2s(f"{local.name}/{local.port}".encode(), key=cluster.group.secret[:32])
     return {
         command_supervisor.MARK: mark.hexdigest(),
         "FAILOVER_CLUSTER": cluster.name,
-        "FAILOVER_MEMBER": place.name,
+        "FAILOVER_MEMBER": local.name,
         "FAILOVER_HTTP": f"http://{here}:{port}",
         "FAILOVER_TOKEN": cluster.token,
     }
 
 
-def _delete_storage(place: LocalConfig) -> None:
+def _delete_storage(local: LocalConfig) -> None:
     """Delete the member's storage file. The caller must know that the file holds no committed commands."""
-    if place.folder is not None:
-        for path in place.folder.glob(f"{STORAGE}*"):
+    if local.folder is not None:
+        for path in local.folder.glob(f"{STORAGE}*"):
             path.unlink(missing_ok=True)

@@ -59,9 +59,9 @@ class Receipts:
             return self._receive(hold, topic, context, remove=kind == POP)
         if kind not in (FINISH, GIVE_BACK, KEEP):
             raise failover.MalformedBytes(f"unknown queue command kind {kind}")
-        loan, item = reader.take_untrusted(8), reader.take_untrusted(8)
+        receipt, item = reader.take_untrusted(8), reader.take_untrusted(8)
         reader.end_untrusted()
-        return self._settle(kind, loan, item, context)
+        return self._settle(kind, receipt, item, context)
 
     def _receive(self, hold: bytes, topic: bytes, context: failover.Context, *, remove: bool) -> bytes:
         # The receipt is the consumer's ID, which the queue defines as the log index at which the consumer

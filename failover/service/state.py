@@ -189,10 +189,10 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
     Each chunk is prefixed with its length, and a length of zero ends each snapshot.
     """
     yield form
-    for pieces in parts:
-        for piece in pieces:
-            if piece:
-                yield number(len(piece), 4) + piece
+    for chunks in parts:
+        for chunk in chunks:
+            if chunk:
+                yield number(len(chunk), 4) + chunk
         yield number(0, 4)
 
 

@@ -183,10 +183,10 @@ class Sidecar:
 
         If an error stopped the member, raise that error.
         """
-        served = AppState(session.member, logs, self.end)
-        self._listener.router = Router(served, Auth("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
+        app = AppState(session.member, logs, self.end)
+        self._listener.router = Router(app, Auth("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
         self._session = session
-        session.nursery.start_soon(requeue_expired, served)
+        session.nursery.start_soon(requeue_expired, app)
         try:
             await self._attach()
             task_status.started()

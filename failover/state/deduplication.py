@@ -181,28 +181,28 @@ class IdempotencyTable:
         """The approximate size of the table, in bytes."""
         return self._size
 
-    def status(self, member: MemberId, mark: IdempotencyKey) -> KeyStatus:
+    def status(self, member: MemberId, idempotency_key: IdempotencyKey) -> KeyStatus:
         """Return whether `member` has used this idempotency key before and, if so, with the same request body."""
         keys = self._members.get(member)
         if keys is None:
             return KeyStatus.NEW
-        kept = keys.kept.get(mark.key)
+        kept = keys.kept.get(idempotency_key.key)
         if kept is not None:
-            return KeyStatus.DONE if kept.body_digest == mark.asked else KeyStatus.MISUSED
-        return KeyStatus.NEW if mark.key > keys.max_evicted else KeyStatus.UNKNOWN
+            return KeyStatus.DONE if kept.body_digest == idempotency_key.asked else KeyStatus.MISUSED
+        return KeyStatus.NEW if idempotency_key.key > keys.max_evicted else KeyStatus.UNKNOWN
 
     def reply(self, member: MemberId, key: bytes) -> bytes:
         """Return the cached reply for an idempotency key. The key's status must be `KeyStatus.DONE`."""
         return self._members[member].kept[key].reply
 
-    def add(self, member: MemberId, mark: IdempotencyKey, reply: bytes) -> None:
+    def add(self, member: MemberId, idempotency_key: IdempotencyKey, reply: bytes) -> None:
         """Cache the reply to a newly applied request, and evict old idempotency keys if a limit is exceeded.
 
         When the table as a whole is too large, the member that uses the most space loses its smallest key. A
         member that floods the table therefore evicts only its own keys.
         """
         keys = self._members.setdefault(member, _Keys())
-        self._size += keys.add(mark.key, _CachedReply(mark.asked, reply))
+        self._size += keys.add(idempotency_key.key, _CachedReply(idempotency_key.asked, reply))
         if len(keys.kept) > KEYS_MAX:
             self._size -= keys.evict()
         while self._size > KEPT_BYTES_MAX:
@@ -229,10 +229,10 @@ class IdempotencyTable:
     def load(self, rows: Iterable[tuple[MemberId, bytes, Iterable[tuple[bytes, bytes, bytes]]]]) -> None:
         """Replace the table with the output of `dump`."""
         self._members, self._size = {}, 0
-        for member, forgotten, entries in rows:
-            keys = self._members[member] = _Keys(forgotten)
-            for key, asked, reply in entries:
-                self._size += keys.add(key, _CachedReply(asked, reply))
+        for member, max_evicted, entries in rows:
+            keys = self._members[member] = _Keys(max_evicted)
+            for key, body_digest, reply in entries:
+                self._size += keys.add(key, _CachedReply(body_digest, reply))
 
 
 def _size(key: bytes, kept: _CachedReply) -> int:

@@ -55,19 +55,19 @@ class wrap_machine_errors:  # noqa: N801  # used like a function
             raise MachineFailed(self._method, self._index, f"{type(error).__name__}: {error}") from error
 
 
-def checked_chunks(pieces: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
+def checked_chunks(chunks: Iterator[bytes], index: LogIndex) -> Iterator[bytes]:
     """Yield the chunks of a state machine's snapshot.
 
     Raises MachineFailed if the state machine raises an exception or yields something other than bytes.
     """
     while True:
         with wrap_machine_errors("snapshot", index):
-            piece = next(pieces, None)
-            if piece is not None and not isinstance(piece, bytes | bytearray | memoryview):
-                raise TypeError(f"snapshot must yield bytes, got {type(piece).__name__}")
-        if piece is None:
+            chunk = next(chunks, None)
+            if chunk is not None and not isinstance(chunk, bytes | bytearray | memoryview):
+                raise TypeError(f"snapshot must yield bytes, got {type(chunk).__name__}")
+        if chunk is None:
             return
-        yield bytes(piece)
+        yield bytes(chunk)
 
 
 class ChunkTimer:
@@ -91,14 +91,14 @@ class ChunkTimer:
         yield
         self._record(self._clock() - began)
 
-    def timed(self, pieces: Iterator[bytes]) -> Iterator[bytes]:
+    def timed(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
         """Yield the given chunks, timing how long each takes to produce."""
         while True:
             with self.chunk():
-                piece = next(pieces, None)
-            if piece is None:
+                chunk = next(chunks, None)
+            if chunk is None:
                 return
-            yield piece
+            yield chunk
 
     def _record(self, seconds: float) -> None:
         self._longest_s = max(self._longest_s, seconds)

@@ -73,8 +73,8 @@ class Replica:
         self.versions = versions.versions_of(machine, level)
         """The game rules versions and the library feature level that this program supports."""
         self.kinds = versions.kinds_of(level)
-        self.answered_requests = ClientSessions()
-        self.answered_keys = IdempotencyTable()
+        self.client_sessions = ClientSessions()
+        self.idempotency_table = IdempotencyTable()
         self.cluster_info: ClusterInfo | None = None
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
@@ -161,15 +161,15 @@ class Replica:
         assert self.cluster_info is not None, "cannot take a snapshot before the first record is applied"
         tables = [
             self.time_us,
-            self.answered_requests.dump(),
+            self.client_sessions.dump(),
             dump_cluster_info(self.cluster_info),
-            self.answered_keys.dump(),
+            self.idempotency_table.dump(),
         ]
         with wrap_machine_errors("snapshot", self.applied_index):
-            pieces = checked_chunks(iter(self.machine.snapshot()), self.applied_index)
+            chunks = checked_chunks(iter(self.machine.snapshot()), self.applied_index)
         # A generator runs no code until it is first advanced. Fetch the first chunk here, so that the state
         # machine captures its state before any more entries are applied.
-        return framed(tables, next(pieces, b""), pieces)
+        return framed(tables, next(chunks, b""), chunks)
 
     def restore(self, index: LogIndex, chunks: Iterable[bytes]) -> None:
         """Replace the whole replicated state with a snapshot taken at log index `index`.
@@ -186,8 +186,8 @@ class Replica:
         with wrap_machine_errors("restore", index):
             self.machine.restore(chained(first, rest))
         self.time_us, self.cluster_info = tables.time_us, tables.cluster_info
-        self.answered_requests.load(tables.sessions, with_replies=not self.is_witness)
-        self.answered_keys.load(tables.keys)
+        self.client_sessions.load(tables.sessions, with_replies=not self.is_witness)
+        self.idempotency_table.load(tables.keys)
         # Snapshots do not include this flag. False is the safe value, because it lets the host rotate the secrets.
         self.only_evictions_since_rotation = False
         self.applied_index, self._cached_digest = index, None
@@ -195,11 +195,11 @@ class Replica:
 
     def _apply_once(self, entry: Entry, record: AppCommand | KeyedCommand | SystemCommand) -> bytes | None:
         caller = record.caller
-        is_new = caller is not None and self._is_member(caller) and self.answered_requests.is_new(caller)
+        is_new = caller is not None and self._is_member(caller) and self.client_sessions.is_new(caller)
         # Skip a duplicate request, unless its entry changes the membership. Raft adopts a new membership as soon
         # as the entry is appended, so `cluster_info` must be updated to match, even for a duplicate.
         if caller is not None and not is_new and entry.membership is None:
-            return self.answered_requests.reply(caller) if self._is_member(caller) else None
+            return self.client_sessions.reply(caller) if self._is_member(caller) else None
         reply: bytes | None
         if isinstance(record, AppCommand):
             reply = self._apply_to_machine(entry, record)
@@ -208,19 +208,19 @@ class Replica:
         else:
             reply = self._apply_action(entry.index, record)
         if caller is not None and reply is not None and is_new and self._is_member(caller):
-            self.answered_requests.add(caller, reply)
+            self.client_sessions.add(caller, reply)
         return reply
 
     def _apply_keyed(self, entry: Entry, record: KeyedCommand) -> bytes | None:
         """Apply a command that has an idempotency key. If the key was used before, return the cached reply."""
-        member, mark = record.caller.member, record.mark
-        fate = self.answered_keys.status(member, mark)
+        member, idempotency_key = record.caller.member, record.mark
+        status = self.idempotency_table.status(member, idempotency_key)
         # Do not apply the command. If this returns None instead of a reply, the sender retries, and the host then
         # reports that the key was misused or is too old.
-        if fate is not KeyStatus.NEW:
-            return self.answered_keys.reply(member, mark.key) if fate is KeyStatus.DONE else None
+        if status is not KeyStatus.NEW:
+            return self.idempotency_table.reply(member, idempotency_key.key) if status is KeyStatus.DONE else None
         reply = self._apply_to_machine(entry, record)
-        self.answered_keys.add(member, mark, reply)
+        self.idempotency_table.add(member, idempotency_key, reply)
         return reply
 
     def _is_member(self, caller: Caller) -> bool:
@@ -259,8 +259,8 @@ class Replica:
             self.only_evictions_since_rotation = record.caller is None and (
                 self.only_evictions_since_rotation or not before.are_new_secrets_due
             )
-            self.answered_requests.forget(action.member)
-            self.answered_keys.forget(action.member)
+            self.client_sessions.forget(action.member)
+            self.idempotency_table.forget(action.member)
         self.on_action(action, before, after)
         return reply
 

@@ -76,8 +76,8 @@ if sys.platform != "win32":
         return True
 
 
-def _is_at(descriptor: int, place: Path) -> bool:
+def _is_at(descriptor: int, path: Path) -> bool:
     try:
-        return os.path.samestat(os.fstat(descriptor), place.stat())
+        return os.path.samestat(os.fstat(descriptor), path.stat())
     except OSError:
         return False

@@ -90,13 +90,13 @@ def inspect_storage(path: str | os.PathLike[str]) -> Inspection:
 
 
 def _place(connection: sqlite3.Connection, file: Path) -> str:
-    noted = read_record(connection, file, "place", unpack_location_untrusted)
-    if noted is None:
+    recorded = read_record(connection, file, "place", unpack_location_untrusted)
+    if recorded is None:
         return "unknown"
-    now = location_of(file, machine_id(), noted.salt)
-    if now.is_copy_of(noted):
+    now = location_of(file, machine_id(), recorded.salt)
+    if now.is_copy_of(recorded):
         return "copied"
-    return "here" if now == noted else "elsewhere"
+    return "here" if now == recorded else "elsewhere"
 
 
 def _notes(connection: sqlite3.Connection, file: Path) -> dict[str, bytes]:

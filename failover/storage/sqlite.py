@@ -212,16 +212,16 @@ class SqliteStorage:
 
     # --- helpers -----------------------------------------------------------------------------------------
 
-    def _refuse_copy(self, machine: bytes | None) -> None:
+    def _refuse_copy(self, computer_id: bytes | None) -> None:
         """Raise StorageCopied if the storage file is a copy. Otherwise, record the file's current location."""
-        noted = self._read("place", unpack_location_untrusted)
-        now = location_of(self.path, machine, None if noted is None else noted.salt)
-        if noted is not None and now.is_copy_of(noted):
+        recorded = self._read("place", unpack_location_untrusted)
+        now = location_of(self.path, computer_id, None if recorded is None else recorded.salt)
+        if recorded is not None and now.is_copy_of(recorded):
             raise StorageCopied(
                 f"{self.path}: this is a copy of another storage file on this computer; move it away and "
                 "join again with a ticket and a new file"
             )
-        if now != noted:
+        if now != recorded:
             with self._transaction():
                 self._put("place", pack_location(now))
             # Move the write-ahead log into the main file, so that a copy of the main file alone also contains the
@@ -295,20 +295,20 @@ class SqliteStorage:
         """Delete a limited number of compacted log entries, and return the index of the oldest remaining row."""
         if self._oldest >= self._log_range.first:
             return self._oldest
-        brought = [entry for write in batch for entry in write.entries]
-        room = FREED_BYTES + 2 * sum(len(entry.command) for entry in brought)
+        appended = [entry for write in batch for entry in write.entries]
+        budget = FREED_BYTES + 2 * sum(len(entry.command) for entry in appended)
         rows = (
             "SELECT log_index, length(command) AS size FROM entry WHERE log_index < ? ORDER BY log_index LIMIT ?"
         )
-        bounds = (self._log_range.first, FREED_ENTRIES + 2 * len(brought))
+        bounds = (self._log_range.first, FREED_ENTRIES + 2 * len(appended))
         totals = f"SELECT ifnull(max(log_index), 0), total(size) FROM ({rows})"  # noqa: S608  # constant SQL
         upto, total_size = self._connection().execute(totals, bounds).fetchone()
         # The rows exceed the byte budget, so find where to stop. Reading row by row is slow, but these entries are
         # large, so only a few are read.
-        if total_size > room:
+        if total_size > budget:
             for index, size in self._connection().execute(rows, bounds):
-                upto, room = index, room - size
-                if room <= 0:
+                upto, budget = index, budget - size
+                if budget <= 0:
                     break
         self._connection().execute("DELETE FROM entry WHERE log_index <= ?", (upto,))
         return upto + 1 if upto else self._log_range.first

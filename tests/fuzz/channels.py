@@ -81,7 +81,7 @@ def receive(world: World, what: int, feed: Feed) -> None:
     """Deliver fuzzed frames to Bob, either directly from Alice or relayed by Carol."""
     source = feed.choice(ELSEWHERE) if what == ELSEWHERE_FROM else HOME["alice"]
     content = feed.piece(FRAMES_SIZE_MAX if what == RELAYED else CONTENT_MAX)
-    if world.role is not PeerRole.GUEST:
+    if world.role is not PeerRole.JOINER:
         note_claims(world, content)
     if what == RELAYED and world.role is PeerRole.MEMBER:
         world.relayed("alice", content)
@@ -95,10 +95,10 @@ def receive(world: World, what: int, feed: Feed) -> None:
 def bob_sends(world: World, what: int) -> None:
     """Make Bob send a message, a snapshot or new addresses, so that Alice's frames can interfere."""
     alice, now = IDS["alice"], world.now
-    if world.role is PeerRole.GUEST:
-        world.bob.send_to_guest(alice, ANNOUNCED, now)
+    if world.role is PeerRole.JOINER:
+        world.bob.send_to_joiner(alice, ANNOUNCED, now)
     elif world.role is PeerRole.CONTACT:
-        world.bob.send_as_guest(alice, ANNOUNCED, now)
+        world.bob.send_as_joiner(alice, ANNOUNCED, now)
     elif what % 4 == 0:
         world.bob.send(alice, large(10), now)
     elif what % 4 == 1:
@@ -117,7 +117,7 @@ def member(data: bytes) -> None:
 
 def guest(data: bytes) -> None:
     """Fuzz frames sent by a joiner."""
-    run(PeerRole.GUEST, data)
+    run(PeerRole.JOINER, data)
 
 
 def contact(data: bytes) -> None:

@@ -59,7 +59,7 @@ class Outsider:
         self.peers = Peers(
             private_key=private_key, cluster=cluster, secrets=secrets, name="outsider", incarnation=runs[1],
             previous_incarnation=runs[0], codec=WIRE, transmit=self._transmit, entropy=world.rng.randbytes,
-            addresses=(self._socket.address,), guest_kinds=JOINER_KINDS,
+            addresses=(self._socket.address,), join_kinds=JOINER_KINDS,
         )  # fmt: skip
         self.heard: list[object] = []
         """All messages that the outsider has received."""
@@ -79,7 +79,7 @@ class Outsider:
         while (arrived := self._socket.receive_nowait()) is not None:
             self._bytes_in += len(arrived[0])
             self.peers.datagram_received(*arrived, now)
-        for box in (self.peers.inbox, self.peers.guest_inbox):
+        for box in (self.peers.inbox, self.peers.join_inbox):
             self.heard += [message for _, message in box]
             box.clear()
 

@@ -95,7 +95,7 @@ def talk_as_guest(
     known = known_to(members, guest.peers.member, (ticket.invite_id, ticket.invite_id, b"", b"i" * 16))
     invite = ticket.invite_id, ticket.invite_secret
     for each in members:
-        guest.does(lambda now, each=each: guest.peers.connect_as_guest(each.member, (each.address,), invite, now))
+        guest.does(lambda now, each=each: guest.peers.connect_as_joiner(each.member, (each.address,), invite, now))
     world.run(0.05)
     untaken = 0
     for _ in range(STEPS_MAX):
@@ -105,7 +105,7 @@ def talk_as_guest(
         try:
             message = message_of(feed, known, kind)
             WIRE.decode_untrusted(WIRE.encode(message))
-            guest.does(lambda now, to=to, message=message: guest.peers.send_as_guest(to.member, message, now))
+            guest.does(lambda now, to=to, message=message: guest.peers.send_as_joiner(to.member, message, now))
         except (AssertionError, ValueError, MalformedBytes):  # rejected by the class, codec or size limit
             continue
         untaken += kind in ANSWERS and guest.peers.is_connected(to.member)
@@ -237,7 +237,7 @@ def say(feed: Feed, former: Outsider, to: MemberId | None, known: Known, what: i
             frame = frames.unreliable(frames.Direction.MEMBER, peers.generation, 1, WIRE.encode(message)[:1_000])
             former.does(lambda now: peers.send_unreliable([to], frame, now))
         elif what == 3:
-            former.does(lambda now: peers.send_to_guest(to, message, now))
+            former.does(lambda now: peers.send_to_joiner(to, message, now))
         else:
             former.does(lambda now: peers.send(to, message, now))
     except (AssertionError, ValueError):

@@ -62,7 +62,7 @@ WRITERS: dict[type, Callable[[Any], bytes]] = {
     frames.Ack: lambda f: frames.ack(f.transfer, f.below, f.bitmap),
     frames.End: lambda f: frames.end(f.transfer, f.by_sender),
     frames.Addresses: lambda f: frames.candidate_addresses(f.addresses),
-    frames.Unreliable: lambda f: frames.unreliable(f.way, f.generation, f.term, f.body),
+    frames.Unreliable: lambda f: frames.unreliable(f.direction, f.generation, f.term, f.body),
     frames.Relay: lambda f: frames.relay(f.direction, f.member, f.datagram),
     frames.RelayRefused: lambda f: frames.relay_refused(f.member),
 }

@@ -18,13 +18,13 @@ from tests.fuzz.targets import TARGETS
 def drops_in_silence(self: Dispatcher, sender: Any, message: object) -> None:
     """Handle a joiner's `JoinRequest`, but drop its other messages without counting them."""
     if isinstance(message, JoinRequest):
-        self._parts.joiners.on_request(sender, message)
+        self._components.joiners.on_request(sender, message)
 
 
 def believes_former_members(self: Dispatcher, sender: Any, message: Any) -> None:
     """Pass a removed member's Raft messages to the core."""
     if isinstance(message, Message):
-        self._parts.loop.command(lambda core, now: core.receive(sender, message, now))
+        self._components.loop.command(lambda core, now: core.receive(sender, message, now))
 
 
 def trusts_a_snapshot(values: list[Any]) -> tuple[int, int]:

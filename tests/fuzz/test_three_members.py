@@ -57,7 +57,7 @@ class Player:
         self.peers = Peers(
             private_key=self.key, cluster=CLUSTER, secrets=self.secrets(), name=f"player {self.number}",
             incarnation=self.incarnation, previous_incarnation=previous, codec=WIRE, transmit=self.transmit,
-            entropy=self.dice.randbytes, guest_kinds=JOINER_KINDS, addresses=(self.address,),
+            entropy=self.dice.randbytes, join_kinds=JOINER_KINDS, addresses=(self.address,),
         )  # fmt: skip
         self.peers.set_members(self.world.hints)
 
@@ -231,7 +231,7 @@ class ThreeMembers(RuleBasedStateMachine):
                 assert (numbers[sender], player.number, WIRE.encode(message)) in self.sent
             for sender, header, content in player.peers.snapshot_inbox:
                 assert content == bytes([numbers[sender]]) * header.size
-            assert not player.peers.guest_inbox
+            assert not player.peers.join_inbox
             for box in (player.peers.inbox, player.peers.snapshot_inbox, player.peers.snapshots_done):
                 box.clear()
 

@@ -88,7 +88,7 @@ class World:
         self.bob = Peers(
             private_key=KEYS["bob"], cluster=CLUSTER, secrets=SECRETS, name="bob", incarnation=20,
             previous_incarnation=10, codec=WIRE, transmit=self._transmit, entropy=self._dice.randbytes,
-            addresses=(HOME["bob"],), guest_kinds=JOINER_KINDS,
+            addresses=(HOME["bob"],), join_kinds=JOINER_KINDS,
             open_sink=lambda member, header, size: MemorySink(),
         )  # fmt: skip
         self.bob.unreliable.received = lambda member, item: self.unreliable.append(item)
@@ -98,9 +98,9 @@ class World:
         members = [] if role is PeerRole.CONTACT else ["carol", "dave"] + ["alice"] * (role is PeerRole.MEMBER)
         self.bob.set_members({IDS[name]: (HOME[name],) for name in (*members, "bob") if members})
         if role is PeerRole.CONTACT:
-            self.bob.connect_as_guest(IDS["alice"], (HOME["alice"],), (INVITE, INVITE_SECRET), self.now)
-        elif role is PeerRole.GUEST:
-            self.context_of_bob.guests[IDS["alice"]] = Peer(self.bob._context, IDS["alice"], PeerRole.GUEST, ())
+            self.bob.connect_as_joiner(IDS["alice"], (HOME["alice"],), (INVITE, INVITE_SECRET), self.now)
+        elif role is PeerRole.JOINER:
+            self.context_of_bob.joiners[IDS["alice"]] = Peer(self.bob._context, IDS["alice"], PeerRole.JOINER, ())
         for name in members if role is PeerRole.MEMBER else [*members, "alice"]:
             self.join_channel(name, self.peer(name))
         self.sent.clear()
@@ -113,7 +113,7 @@ class World:
 
     def peer(self, name: str) -> Peer:
         """Return Bob's `Peer` object for the named peer."""
-        tables = (self.bob._members, self.bob._contacts, self.bob._responder.guests)
+        tables = (self.bob._members, self.bob._contacts, self.bob._responder.joiners)
         return next(table[IDS[name]] for table in tables if IDS[name] in table)
 
     def join_channel(self, name: str, peer: Peer) -> None:
@@ -214,7 +214,7 @@ class World:
 
     def take_all(self) -> None:
         """Empty Bob's inboxes, as the main loop does in each iteration."""
-        for box in (self.bob.inbox, self.bob.guest_inbox, self.bob.snapshot_inbox, self.bob.snapshots_done):
+        for box in (self.bob.inbox, self.bob.join_inbox, self.bob.snapshot_inbox, self.bob.snapshots_done):
             box.clear()
 
 
@@ -229,17 +229,17 @@ def may_be_tried(claimed: Address) -> bool:
 def check_tables(peers: Peers) -> None:
     """Check that every table in `peers` is within its bound, and that the tables are consistent."""
     context, answering = peers._context, peers._responder
-    all_peers = [*peers._members.values(), *peers._contacts.values(), *answering.guests.values()]
+    all_peers = [*peers._members.values(), *peers._contacts.values(), *answering.joiners.values()]
     for peer in all_peers:
         check_peer(peer)
     assert peers.deadline == min((peer.deadline for peer in all_peers), default=float("inf"))
-    _at_most(responder.GUESTS_MAX, answering.guests)
+    _at_most(responder.JOINERS_MAX, answering.joiners)
     _at_most(responder.SEEN_MAX, answering._seen)
     _at_most(limits.SOURCES_MAX, answering._limits._sources)
     _at_most(INBOX_MAX, context.inbox)
-    _at_most(INBOX_MAX, context.guest_inbox)
+    _at_most(INBOX_MAX, context.join_inbox)
     _at_most(COUNTERS_MAX, context.counters)
-    _at_most(PEERS_MAX, context.unreadable_log._noted)
+    _at_most(PEERS_MAX, context.unreadable_log._peers)
     _at_most(len(all_peers), context.observed)
     _at_most(len(peers._members), context.rolled_back)
     _at_most(len(peers._members), context.unreliable._buckets)

@@ -33,7 +33,7 @@ def contrasts(page: Page, above: int = 0) -> Iterator[tuple[Text, float]]:
 
 def _at(text: Text, below: list[tuple[Mesh, tuple[float, ...]]], part: float, page: Page) -> float:
     """Return a text item's contrast ratio at the fraction `part` of its width."""
-    width = page.look.measure(text.words, text.size, text.bold)
+    width = page.frame_context.measure(text.text, text.size, text.bold)
     left = {"left": text.x, "center": text.x - width / 2, "right": text.x - width}[text.anchor]
     x, y = left + part * width, text.y
     shades: list[Ink] = []

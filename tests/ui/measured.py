@@ -22,7 +22,7 @@ def text_facts(text: Text, width: float) -> dict[str, Any]:
     """Return a text item's content, bounding box and layer."""
     left = {"left": text.x, "center": text.x - width / 2, "right": text.x - width}[text.anchor]
     return {
-        "words": text.words,
+        "words": text.text,
         "room": text.room,
         "width": width,
         "left": left,
@@ -44,7 +44,7 @@ def main(out: Path, sizes: list[str]) -> None:
             assert page is not None
             screen = {
                 "name": name,
-                "page": (page.look.width, page.look.height),
+                "page": (page.frame_context.width, page.frame_context.height),
                 "texts": [text_facts(*shown) for shown in window.painter.widths()],
                 "targets": {
                     target.name: (target.box.x, target.box.y, target.box.width, target.box.height)

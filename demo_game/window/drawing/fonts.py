@@ -65,7 +65,7 @@ def load(pixels: float, bold: bool) -> Font:
 
 
 @lru_cache(maxsize=20_000)
-def width_px(words: str, pixels: float, bold: bool) -> float:
+def width_px(text: str, pixels: float, bold: bool) -> float:
     """Return the width of a line of text in pixels."""
-    glyphs, places = load(pixels, bold).get_glyphs(displayed(words))
+    glyphs, places = load(pixels, bold).get_glyphs(displayed(text))
     return float(sum(glyph.advance + place.x_advance for glyph, place in zip(glyphs, places, strict=True)))

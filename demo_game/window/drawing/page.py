@@ -81,7 +81,7 @@ class Text:
     """A positioned, styled line of text."""
 
     layer: int
-    words: str
+    text: str
     x: float
     """The x coordinate of the text's left edge, center or right edge, depending on `anchor`."""
     y: float
@@ -109,7 +109,7 @@ class Target:
 class Page:
     """The display list for one frame: its shapes, its text and its clickable areas (targets)."""
 
-    look: FrameContext
+    frame_context: FrameContext
     items: list[Shape | Text] = field(default_factory=list)
     targets: list[Target] = field(default_factory=list)
     """The clickable areas. Where two overlap, the one that was added later receives the click."""
@@ -129,7 +129,7 @@ class Page:
 
     def write(
         self,
-        words: str,
+        text: str,
         x: float,
         y: float,
         size: float = 16.0,
@@ -155,25 +155,25 @@ class Page:
             layer: The layer to draw on.
             alpha: Opacity, from 0 (transparent) to 255 (opaque).
         """
-        words = self.truncated(words, size, room, bold=bold)
-        if words:
+        text = self.truncated(text, size, room, bold=bold)
+        if text:
             shade = ink(colour, alpha)
-            self.items.append(Text(self.base + layer, words, x, y, size, shade, bold, anchor, room))
-        return self.look.measure(words, size, bold)
+            self.items.append(Text(self.base + layer, text, x, y, size, shade, bold, anchor, room))
+        return self.frame_context.measure(text, size, bold)
 
-    def truncated(self, words: str, size: float, room: float, *, bold: bool = False) -> str:
+    def truncated(self, text: str, size: float, room: float, *, bold: bool = False) -> str:
         """Return the text, truncated with an ellipsis if it is wider than `room`."""
-        measure = self.look.measure
-        if measure(words, size, bold) <= room:
-            return words
-        low, high = 0, len(words)
+        measure = self.frame_context.measure
+        if measure(text, size, bold) <= room:
+            return text
+        low, high = 0, len(text)
         while low < high:
             middle = (low + high + 1) // 2
-            if measure(words[:middle].rstrip() + "…", size, bold) <= room:
+            if measure(text[:middle].rstrip() + "…", size, bold) <= room:
                 low = middle
             else:
                 high = middle - 1
-        return words[:low].rstrip() + "…" if low else ""
+        return text[:low].rstrip() + "…" if low else ""
 
     def format_to_fit(
         self, message: str, names: tuple[str, ...], size: float, room: float, *, bold: bool = False
@@ -183,19 +183,19 @@ class Page:
         The longest name is shortened repeatedly until the result fits or no name can be shortened further.
         """
         shown = list(names)
-        while self.look.measure(message.format(*shown), size, bold) > room:
+        while self.frame_context.measure(message.format(*shown), size, bold) > room:
             place = max(range(len(shown)), key=lambda k: len(shown[k]), default=0)
             if not shown or len(shown[place]) <= NAME_LENGTH_MIN:
                 break
             shown[place] = shown[place].removesuffix("…")[:-1].rstrip() + "…"
         return message.format(*shown)
 
-    def wrapped(self, words: str, size: float, room: float) -> list[str]:
+    def wrapped(self, text: str, size: float, room: float) -> list[str]:
         """Wrap text into lines no wider than `room`, splitting any word that is too long for a line."""
         lines = [""]
-        for word in words.split(" "):
+        for word in text.split(" "):
             longer = f"{lines[-1]} {word}" if lines[-1] else word
-            if self.look.measure(longer, size, False) <= room:
+            if self.frame_context.measure(longer, size, False) <= room:
                 lines[-1] = longer
                 continue
             *whole, rest = self._split_word(word, size, room)
@@ -205,22 +205,22 @@ class Page:
         return [line for line in lines if line]
 
     def _split_word(self, word: str, size: float, room: float) -> list[str]:
-        pieces = [""]
+        parts = [""]
         for letter in word:
-            if pieces[-1] and self.look.measure(pieces[-1] + letter, size, False) > room:
-                pieces.append("")
-            pieces[-1] += letter
-        return pieces
+            if parts[-1] and self.frame_context.measure(parts[-1] + letter, size, False) > room:
+                parts.append("")
+            parts[-1] += letter
+        return parts
 
     def paragraph(
-        self, words: str, box: Box, size: float = 16.0, colour: Colour = TEXT, *, gap: float = 1.45, layer: int = 1
+        self, text: str, box: Box, size: float = 16.0, colour: Colour = TEXT, *, gap: float = 1.45, layer: int = 1
     ) -> float:
         """Add word-wrapped text inside `box`, and return the y coordinate just below the last line.
 
         Text that does not fit is cut off with an ellipsis.
         """
         y = box.y
-        lines = self.wrapped(words, size, box.width)
+        lines = self.wrapped(text, size, box.width)
         fit = max(1, int((box.height + 1) // (size * gap)))
         if len(lines) > fit:
             lines[fit - 1 :] = [self.truncated(f"{lines[fit - 1]}…", size, box.width)]
@@ -253,17 +253,17 @@ class Page:
             ring = box.inset(-3)
             mesh = shapes.frame(ring.x, ring.y, ring.width, ring.height, RADIUS + 2, 2.0, ink((255, 255, 255)))
             self.draw(mesh, 4)
-        return self.look.hover == name or self.has_focus(name)
+        return self.frame_context.hover == name or self.has_focus(name)
 
     def has_focus(self, name: str) -> bool:
         """Return True if the named clickable area has keyboard focus and the focus outline is being shown."""
-        return self.look.shows_focus and self.look.focus == name
+        return self.frame_context.shows_focus and self.frame_context.focus == name
 
     def button(
         self,
         name: str,
         box: Box,
-        words: str,
+        label: str,
         under: str = "",
         *,
         kind: str = "quiet",
@@ -293,14 +293,14 @@ class Page:
         room = box.width - 20
         bold = kind in ("main", "danger")
         if under:
-            self.write(words, x, y - 9, size, letters, room=room, bold=bold, anchor="center", layer=3)
+            self.write(label, x, y - 9, size, letters, room=room, bold=bold, anchor="center", layer=3)
             self.write(under, x, y + 14, 13.0, small, room=room, anchor="center", layer=3)
         else:
-            self.write(words, x, y, size, letters, room=room, bold=bold, anchor="center", layer=3)
+            self.write(label, x, y, size, letters, room=room, bold=bold, anchor="center", layer=3)
 
     def field(self, name: str, box: Box, typed: Field, placeholder: str, *, size: float = 17.0) -> None:
         """Add a text field that scrolls horizontally to keep the cursor visible."""
-        focused = self.look.focus == name
+        focused = self.frame_context.focus == name
         self.target(name, box, is_field=True)
         self.panel(box, mixed(BACKGROUND, ROW, 35), radius=8.0, layer=2)
         edge = ink(mixed(QUIET, CARD, 20) if focused else RAISED)
@@ -310,7 +310,7 @@ class Page:
             self.write(placeholder, box.x + 12, y, size, mixed(QUIET, CARD, 12), room=room, layer=3)
             return
         before = typed.text[: typed.cursor]
-        measure = self.look.measure
+        measure = self.frame_context.measure
         first = bisect_left(range(len(before)), True, key=lambda k: measure(before[k:], size, False) <= room - 4)
         rest = range(typed.cursor, len(typed.text))
         last = typed.cursor + bisect_left(
@@ -318,9 +318,9 @@ class Page:
         )
         self.write(typed.text[first:last], box.x + 12, y, size, room=room, layer=3)
         if focused:
-            self.redraw_in(BLINK_S - self.look.now % BLINK_S)
-            if self.look.now % (2 * BLINK_S) < BLINK_S:
-                x = box.x + 12 + self.look.measure(before[first:], size, False)
+            self.redraw_in(BLINK_S - self.frame_context.now % BLINK_S)
+            if self.frame_context.now % (2 * BLINK_S) < BLINK_S:
+                x = box.x + 12 + self.frame_context.measure(before[first:], size, False)
                 self.draw(shapes.rectangle(x, y - size * 0.7, 1.5, size * 1.4, ink(TEXT)), 4)
 
     def choice(self, name: str, box: Box, label: str, value: str, *, enabled: bool = True) -> None:
@@ -353,7 +353,9 @@ class Page:
 
     def dim(self, alpha: int = 170) -> None:
         """Darken the whole screen, as the backdrop for an overlay."""
-        self.draw(shapes.rectangle(0, 0, self.look.width, self.look.height, ink((6, 8, 12), alpha)), -1)
+        self.draw(
+            shapes.rectangle(0, 0, self.frame_context.width, self.frame_context.height, ink((6, 8, 12), alpha)), -1
+        )
 
     def target_at(self, x: float, y: float) -> str:
         """Return the name of the topmost clickable area at a point, or "" if there is none."""

@@ -69,9 +69,9 @@ class Painter:
         self._size = (0.0, 0.0, 0.0)
         self.scale = 1.0
 
-    def measure(self, words: str, size: float, bold: bool) -> float:
+    def measure(self, text: str, size: float, bold: bool) -> float:
         """Return the width of a line of text in page units, which are the pixels of a 1280x720 window."""
-        return fonts.width_px(words, size * self.scale, bold) / self.scale
+        return fonts.width_px(text, size * self.scale, bold) / self.scale
 
     def resize(self, width: float, height: float, scale: float) -> None:
         """Set the size of the layout area, and the scale that converts its units to pixels.
@@ -117,7 +117,7 @@ class Painter:
         # Load the font before pyglet does, so that its fallback fonts are attached.
         fonts.load(item.size * scale, item.bold)
         return pyglet.text.Label(
-            displayed(item.words),
+            displayed(item.text),
             x=round(item.x * scale),
             y=round((height - item.y - item.size * _BASELINE) * scale),
             font_name=fonts.family(),

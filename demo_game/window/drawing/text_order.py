@@ -28,19 +28,19 @@ Classes that are not listed are treated as neutral.
 _MIRRORED = str.maketrans("()[]{}<>", ")(][}{><")
 
 
-def has_right_to_left(words: str) -> bool:
+def has_right_to_left(text: str) -> bool:
     """Return True if the text contains characters from a right-to-left script."""
-    return any(first <= ord(sign) <= last for sign in words for first, last in _RIGHT_TO_LEFT)
+    return any(first <= ord(sign) <= last for sign in text for first, last in _RIGHT_TO_LEFT)
 
 
 @lru_cache(maxsize=2_000)
-def displayed(words: str) -> str:
+def displayed(text: str) -> str:
     """Return a line of text in visual (left-to-right) order, with Arabic letters joined."""
-    if words.isascii() or not has_right_to_left(words):
-        return words
+    if text.isascii() or not has_right_to_left(text):
+        return text
     from arabic_reshaper import reshape  # noqa: PLC0415 - most players never need it
 
-    joined = str(reshape(words))
+    joined = str(reshape(text))
     try:
         from bidi import get_display  # noqa: PLC0415
     except ImportError:  # python-bidi has no wheel for Windows on Arm

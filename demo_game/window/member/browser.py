@@ -51,10 +51,10 @@ class Browser:
         while not ended.is_set():
             try:
                 found = trio.run(lambda: failover.listed_games(within_s=SEARCH_S))
-                trouble = ""
+                search_error = ""
             except (failover.FailoverError, OSError) as error:
-                found, trouble = (), str(error)
-            if (found, trouble) != (self.games, self.error):
-                self.games, self.error = found, trouble
+                found, search_error = (), str(error)
+            if (found, search_error) != (self.games, self.error):
+                self.games, self.error = found, search_error
                 self._wake()
             ended.wait(PAUSE_S)

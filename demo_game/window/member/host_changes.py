@@ -34,7 +34,7 @@ class Banner:
     """The banner's buttons, as (action name, label) pairs."""
 
     @property
-    def words(self) -> str:
+    def text(self) -> str:
         """The full message with the names filled in."""
         return self.message.format(*self.names)
 

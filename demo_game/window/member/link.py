@@ -388,9 +388,9 @@ class Link:
         if self._member is None:
             return True  # the member is being reopened
         self.host_changes.on_table(table, now)
-        words = self._requests.collect_replies()
-        self.toasts += words or []
-        changed |= words is not None
+        messages = self._requests.collect_replies()
+        self.toasts += messages or []
+        changed |= messages is not None
         changed |= self._status_poll.poll(self._member, self.host_changes, now, self._wake_when_done)
         self._invitation.poll(self._member, self.table, self.status, solo=self.solo)
         self._unreliable_messages(self._member, now)
@@ -441,10 +441,10 @@ class Link:
 
     def _unreliable_messages(self, member: failover.MemberThread, now: float) -> None:
         """Process other members' state digests and any request to crash the host."""
-        for said in member.poll_unreliable():
-            if said.body == CRASH and self._dev and self.is_host:
+        for message in member.poll_unreliable():
+            if message.body == CRASH and self._dev and self.is_host:
                 crash()
-            self.agreement.receive_untrusted(said.sender, said.body, now)
+            self.agreement.receive_untrusted(message.sender, message.body, now)
 
     def _keep_replay(self, table: Table) -> None:
         """Save the replay of a finished game, if a path for it was given on the command line."""
@@ -473,10 +473,10 @@ class Link:
         """Send the commands that need no player input, such as setting up the lobby and taking a seat."""
         table = self.table
         if self._setup_commands and self.place >= 0:
-            wishes, self._setup_commands = self._setup_commands, ()
+            setup_commands, self._setup_commands = self._setup_commands, ()
             # Only a new game has had exactly one host. A resumed game keeps its existing settings.
-            for wish in wishes if table.hosts == 1 else ():
-                self.ask(wish, quiet=True)
+            for setup_command in setup_commands if table.hosts == 1 else ():
+                self.ask(setup_command, quiet=True)
         command = None
         if self._player is not None and table.host and self.opening.plays is None:
             command = automatic_command(self._player, table, wants_seat=not self.spectates, solo=self.solo)

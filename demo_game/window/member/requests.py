@@ -72,21 +72,21 @@ class Requests:
         done = [pending for pending in self._pending if pending.future.done()]
         if not done:
             return None
-        words = []
+        messages = []
         for pending in done:
             self._pending.remove(pending)
-            words += self._on_reply(pending)
-        return words
+            messages += self._on_reply(pending)
+        return messages
 
     def _on_reply(self, pending: Pending) -> list[str]:
-        told = {"serial": pending.order.serial, "order": pending.body.hex()}
+        journal_fields = {"serial": pending.order.serial, "order": pending.body.hex()}
         try:
             body = pending.future.result()
             reply = decode_reply_untrusted(body)
         except (failover.FailoverError, ValueError) as error:
-            self._journal.write("unanswered", **told, error=str(error))
+            self._journal.write("unanswered", **journal_fields, error=str(error))
             return [] if pending.quiet else [one_line(error)]
-        self._journal.write("answer", **told, reply=body.hex())
+        self._journal.write("answer", **journal_fields, reply=body.hex())
         if pending.then is not None:
             pending.then(reply)
         return [sentence(reply.reason)] if isinstance(reply, Refused) and not pending.quiet else []
@@ -114,6 +114,6 @@ def one_line(error: BaseException) -> str:
     return sentence(" ".join(str(error).split()) or type(error).__name__)
 
 
-def sentence(words: str) -> str:
+def sentence(text: str) -> str:
     """Capitalize the text, and add a period if it has no final punctuation."""
-    return words[:1].upper() + words[1:] + ("" if words.endswith((".", "!", "?")) else ".")
+    return text[:1].upper() + text[1:] + ("" if text.endswith((".", "!", "?")) else ".")

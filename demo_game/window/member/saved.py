@@ -122,9 +122,9 @@ class Saved:
         found = []
         for each in read if isinstance(read, list) else []:
             try:
-                folder, name, words = (str(each[key]) for key in ("folder", "name", "words"))
+                folder, name, stage = (str(each[key]) for key in ("folder", "name", "words"))
                 people = tuple(sorted(map(str, each.get("people", ())), key=str.casefold))
-                game = SavedGame(folder, name, words, float(each["at"]), each.get("solo") is True, people)
+                game = SavedGame(folder, name, stage, float(each["at"]), each.get("solo") is True, people)
                 if has_game(Path(game.folder)):
                     found.append(game)
             except (TypeError, KeyError, ValueError, AttributeError):
@@ -132,10 +132,10 @@ class Saved:
         return sorted(found, key=lambda game: (not game.is_running, -game.at))[:GAMES_MAX]
 
     def remember(
-        self, folder: Path, name: str, words: str, *, solo: bool = False, people: tuple[str, ...] = ()
+        self, folder: Path, name: str, stage: str, *, solo: bool = False, people: tuple[str, ...] = ()
     ) -> None:
         """Add or update a game in the list of resumable games."""
-        game = SavedGame(str(folder.absolute()), name, words, time.time(), solo, people)
+        game = SavedGame(str(folder.absolute()), name, stage, time.time(), solo, people)
         others = [each for each in self.games() if each.folder != game.folder]
         self.write("games.json", [asdict(each) for each in [game, *others][:GAMES_MAX]])
 

@@ -52,10 +52,10 @@ class StatusPoll:
             self._asked_at = now
             self._asked = member.status()
             watched(self._asked)
-        telling = self.agreement.outgoing_message()
-        if telling is not None and now - self._digest_sent_at >= BROADCAST_INTERVAL_S:
+        digest_message = self.agreement.outgoing_message()
+        if digest_message is not None and now - self._digest_sent_at >= BROADCAST_INTERVAL_S:
             self._digest_sent_at = now
-            member.send_unreliable(telling, "all")
+            member.send_unreliable(digest_message, "all")
         before = self._last_summary
         if self.status is not None:
             self._last_summary = status_summary(self.status), self.agreement.summary(now)

@@ -27,7 +27,7 @@ HAS_ATTACKED, HAS_ENDED = 1, 2
 class Advice:
     """A one-line hint for the player."""
 
-    words: str
+    text: str
     number: int = 0
     """The step number (1 to 3) if this is one of the tips for beginners, or 0 for any other hint."""
     gives_up: bool = False
@@ -60,15 +60,15 @@ def draw_advice(page: Page, box: Box, given: Advice) -> None:
     """Draw a hint, centered in `box`."""
     button = 118.0 if given.gives_up else 0.0
     before = 40.0 if given.number else 20.0
-    words = page.truncated(given.words, 16.0, box.width - before - button - 20)
-    wide = page.look.measure(words, 16.0, False) + before + button + 20
+    text = page.truncated(given.text, 16.0, box.width - before - button - 20)
+    wide = page.frame_context.measure(text, 16.0, False) + before + button + 20
     spot = Box(box.x + (box.width - wide) / 2, box.y + 2, wide, box.height - 6)
     page.panel(spot, ROW)
     y = spot.middle[1]
     if given.number:
         page.draw(shapes.disc(spot.x + 21, y, 11.0, ink(RAISED)), 2)
         page.write(str(given.number), spot.x + 21, y, 14.0, AMBER, room=16, bold=True, anchor="center", layer=2)
-    page.write(words, spot.x + before, y, 16.0, TEXT, room=wide - before - button - 8, layer=2)
+    page.write(text, spot.x + before, y, 16.0, TEXT, room=wide - before - button - 8, layer=2)
     if given.gives_up:
         page.button(
             "give up", Box(spot.right - button - 4, spot.y + 5, button, spot.height - 10), "Give up (G)", size=14.0

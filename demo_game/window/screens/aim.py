@@ -61,13 +61,13 @@ class Aim:
         objection = rules.why_illegal(position, attack)
         return attack if objection is None else f"{objection[:1].upper()}{objection[1:]}."
 
-    def step(self, position: Position, chart: MapLayout, way: str) -> None:
+    def step(self, position: Position, chart: MapLayout, direction: str) -> None:
         """Move the keyboard cursor to the nearest territory to the left, to the right, above or below."""
         if self.cursor == SEA:
             self.cursor = next(iter(attackers(position)), 0)
             return
         x, y = chart.label_at(self.cursor)
-        dx, dy = _DIRECTIONS[way]
+        dx, dy = _DIRECTIONS[direction]
         best, best_cost = self.cursor, math.inf
         for territory in range(position.size.territories):
             tx, ty = chart.label_at(territory)

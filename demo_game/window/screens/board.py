@@ -87,17 +87,17 @@ class Board(Screen):
 
     # --- drawing ---
 
-    def page(self, look: FrameContext) -> Page:
-        page = Page(look)
+    def page(self, frame_context: FrameContext) -> Page:
+        page = Page(frame_context)
         link = self._context.link
         table = link.table if link is not None else None
         if link is None or table is None or table.position is None:
             return page
         settings = self._context.saved.settings
-        shown = self._animation.shown(table, look.now, settings.animation_s)
+        shown = self._animation.shown(table, frame_context.now, settings.animation_s)
         assert shown is not None
-        side = Box(look.width - WIDTH - 16, 16, WIDTH, look.height - 32)
-        land = Box(20, 84, side.x - 40, look.height - 84 - 104)
+        side = Box(frame_context.width - WIDTH - 16, 16, WIDTH, frame_context.height - 32)
+        land = Box(20, 84, side.x - 40, frame_context.height - 84 - 104)
         self.chart = hexes.chart(shown.position.land, land)
         mine = self._may_move()
         self._aim.clear_stale_selection(table.position, mine)
@@ -110,9 +110,9 @@ class Board(Screen):
             page.redraw_in(0.0)
         elif waits is not None:
             page.redraw_in(0.0 if not settings.low_motion else 0.1)
-        pulse = 1.0 if settings.low_motion else 0.5 + 0.5 * math.cos(math.tau * look.now / PULSE_S)
-        fallen, taken = self._changes.new_dice(look.now), self._changes.taken if mine else {}
-        if (again_s := self._changes.next_expiry_s(look.now)) is not None:
+        pulse = 1.0 if settings.low_motion else 0.5 + 0.5 * math.cos(math.tau * frame_context.now / PULSE_S)
+        fallen, taken = self._changes.new_dice(frame_context.now), self._changes.taken if mine else {}
+        if (again_s := self._changes.next_expiry_s(frame_context.now)) is not None:
             page.redraw_in(again_s)
         colour = table.seats[link.place].colour if link.place >= 0 else -1
         can_attack = mine and not shown.running
@@ -121,7 +121,7 @@ class Board(Screen):
         )
         draw_map(page, self.chart, view)
         clock_bar(page, Box(24, 18, side.x - 48, 8), link)
-        foot = Box(24, look.height - 88, side.x - 48, 68)
+        foot = Box(24, frame_context.height - 88, side.x - 48, 68)
         strip = Box(foot.x, foot.y, foot.width - 216, foot.height)
         if self._context.toast_messages:
             toast_strip(page, strip, self._context.toast_messages)

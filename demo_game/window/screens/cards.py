@@ -18,11 +18,11 @@ class Card(Screen):
         super().__init__()
         self.context = context
 
-    def page(self, look: FrameContext) -> Page:
-        page = Page(look)
+    def page(self, frame_context: FrameContext) -> Page:
+        page = Page(frame_context)
         page.dim()
         width, height = self.size
-        box = Box((look.width - width) / 2, (look.height - height) / 2, width, height)
+        box = Box((frame_context.width - width) / 2, (frame_context.height - height) / 2, width, height)
         page.card(box)
         page.write(self.heading, box.x + 34, box.y + 42, 26.0, room=width - 150, bold=True, layer=2)
         page.button("close", Box(box.right - 112, box.y + 22, 84, 38), "Esc", size=14.0)

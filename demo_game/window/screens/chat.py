@@ -35,14 +35,14 @@ class ChatBox:
         rows = int((field.y - 6 - box.y) // LINE)
         lines: list[tuple[str, Colour]] = []
         for line in link.table.lines[-rows:]:
-            told = self._format_line(link.table, line.kind, line.colour, line.shown) or (
+            formatted = self._format_line(link.table, line.kind, line.colour, line.shown) or (
                 link.host_changes.format_line(line),
                 AMBER,
             )
-            lines += [(part, told[1]) for part in page.wrapped(told[0], SIZE, box.width)]
+            lines += [(part, formatted[1]) for part in page.wrapped(formatted[0], SIZE, box.width)]
         y = field.y - 8 - LINE * min(rows, len(lines))
-        for words, colour in lines[max(0, len(lines) - rows) :]:
-            page.write(words, box.x, y + LINE / 2, SIZE, colour, room=box.width + 1)
+        for text, colour in lines[max(0, len(lines) - rows) :]:
+            page.write(text, box.x, y + LINE / 2, SIZE, colour, room=box.width + 1)
             y += LINE
 
     def _format_line(self, table: Table, kind: LineKind, colour: int, text: str) -> tuple[str, Colour] | None:

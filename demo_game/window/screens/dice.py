@@ -56,8 +56,8 @@ def dice_strip(
     page.write(sign, x, y - 11, 22.0, QUIET, room=30, bold=True, anchor="center", layer=2)
     for number, away, anchor in ((ours, -20, "right"), (theirs, 20, "left")):
         page.write(str(number), x + away, y - 11, 26.0, room=48, bold=True, anchor=anchor, layer=2)
-    words, colour = _verdict(battle, place)
-    page.write(words, x, y + 18, 14.0, colour, room=180, bold=True, anchor="center", layer=2)
+    text, colour = _verdict(battle, place)
+    page.write(text, x, y + 18, 14.0, colour, room=180, bold=True, anchor="center", layer=2)
 
 
 def _verdict(battle: Battle, place: int) -> tuple[str, Colour]:
@@ -69,14 +69,14 @@ def _verdict(battle: Battle, place: int) -> tuple[str, Colour]:
     return ("Captured", TEXT) if battle.captured else ("Defended", TEXT)
 
 
-def _write_message(page: Page, box: Box, words: str) -> None:
-    page.write(words, *box.middle, 16.0, QUIET, room=box.width - 40, anchor="center", layer=2)
+def _write_message(page: Page, box: Box, text: str) -> None:
+    page.write(text, *box.middle, 16.0, QUIET, room=box.width - 40, anchor="center", layer=2)
 
 
-def toast_strip(page: Page, box: Box, told: Sequence[str]) -> None:
+def toast_strip(page: Page, box: Box, messages: Sequence[str]) -> None:
     """Draw the toast messages in place of the dice strip, so that they do not cover the map."""
     page.panel(box, (66, 52, 22), layer=0)
-    lines = [line for words in told for line in page.wrapped(words, 15.0, box.width - 40)][-LINES_MAX:]
+    lines = [line for text in messages for line in page.wrapped(text, 15.0, box.width - 40)][-LINES_MAX:]
     y = box.middle[1] - 10 * (len(lines) - 1)
     for line in lines:
         page.write(line, box.middle[0], y, 15.0, TEXT, room=box.width - 30, anchor="center", layer=2)
@@ -97,7 +97,7 @@ def taken_strip(page: Page, box: Box, table: Table, taken: Mapping[int, int]) ->
     x += page.write("Lost since your last turn:", x, y, 16.0, room=230, layer=2) + 18
     by_seat = Counter(taken.values()).most_common()
     names = {seat: table.seats[seat].name for seat, _ in by_seat}
-    wide = sum(page.look.measure(name, 14.0, False) + 86 for name in names.values())
+    wide = sum(page.frame_context.measure(name, 14.0, False) + 86 for name in names.values())
     for seat, count in by_seat:
         colour = table.seats[seat].colour
         page.badge(colour, Box(x, y - 13, 26, 26), SEATS[colour])

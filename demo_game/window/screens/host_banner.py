@@ -23,23 +23,23 @@ def banner(page: Page, context: ScreenContext, box: Box) -> bool:
     and the rest of the message is kept.
     """
     link = context.link
-    shown = link.host_changes.banner(page.look.now, link.table) if link is not None else None
+    shown = link.host_changes.banner(page.frame_context.now, link.table) if link is not None else None
     if shown is None:
         return False
     if shown.tone == "silent":
         page.redraw_in(0.1)
-    buttons = [(name, words, page.look.measure(words, 15.0, False) + 32) for name, words in shown.actions]
+    buttons = [(name, text, page.frame_context.measure(text, 15.0, False) + 32) for name, text in shown.actions]
     beside = sum(width + 10 for _, _, width in buttons)
     room = box.width - 48 - beside
     for size in SIZES:
-        words = page.format_to_fit(shown.message, shown.names, size, room, bold=True)
-        if page.look.measure(words, size, True) <= room:
+        text = page.format_to_fit(shown.message, shown.names, size, room, bold=True)
+        if page.frame_context.measure(text, size, True) <= room:
             break
-    wide = min(room, page.look.measure(words, size, True)) + 48 + beside
+    wide = min(room, page.frame_context.measure(text, size, True)) + 48 + beside
     x = box.x + (box.width - wide) / 2
     page.base += LAYER
     page.panel(Box(x, box.y, wide, box.height), _BACKGROUNDS[shown.tone])
-    page.write(words, x + 24, box.middle[1], size, TEXT, room=wide - 46 - beside, bold=True, layer=2)
+    page.write(text, x + 24, box.middle[1], size, TEXT, room=wide - 46 - beside, bold=True, layer=2)
     right = x + wide - 10
     for name, label, width in reversed(buttons):
         spot = Box(right - width, box.y + 8, width, box.height - 16)

@@ -58,12 +58,12 @@ class Lobby(Screen):
         The lobby offers to rejoin that game, in case the player opened a new lobby by mistake.
         """
 
-    def page(self, look: FrameContext) -> Page:
-        page = Page(look)
+    def page(self, frame_context: FrameContext) -> Page:
+        page = Page(frame_context)
         link = self._context.link
         if link is None:
             return page
-        left, top = (look.width - 1200) / 2, (look.height - 720) / 2
+        left, top = (frame_context.width - 1200) / 2, (frame_context.height - 720) / 2
         page.title(left, top + 54)
         self._seats(page, Box(left, top + 126, 584, 496))
         self._invites(page, Box(left + 600, top + 126, 600, 224))
@@ -120,7 +120,7 @@ class Lobby(Screen):
             name_x += 28
         you = " (you)" if seat.member == link.me and seat.is_person else ""
         room = right - min(width, 190) - 12 - name_x
-        tail = page.look.measure(you, 17.0, False)
+        tail = page.frame_context.measure(you, 17.0, False)
         name = page.truncated(seat.name, 17.0, room - tail)
         page.write(name + you, name_x, row.middle[1], 17.0, room=room, layer=2)
 
@@ -154,8 +154,8 @@ class Lobby(Screen):
         room = inner.width - 204
         page.write("Invite players", inner.x, inner.y + 12, 20.0, room=room, bold=True)
         if not link.ticket:
-            words = link.code_error or "This table already has a short code. You can also create your own."
-            page.paragraph(words, Box(inner.x, inner.y + 40, room, 70), 15.0, QUIET)
+            text = link.code_error or "This table already has a short code. You can also create your own."
+            page.paragraph(text, Box(inner.x, inner.y + 40, room, 70), 15.0, QUIET)
             page.button("invite", Box(inner.x, inner.bottom - 50, 260, 50), "Create a code and ticket")
             return
         if link.code:
@@ -213,14 +213,14 @@ class Lobby(Screen):
         page.button("network", Box(box.x + 284, box.y, 130, box.height), "Network", "F2")
         if link.place < 0:
             full = len(link.table.seats) >= link.table.options.players
-            words = "Spectating. All seats are taken." if full else "You are spectating."
+            text = "Spectating. All seats are taken." if full else "You are spectating."
             button = Box(box.right - 238, box.y, 238, box.height)
-            page.write(words, button.x - 24, box.middle[1], 17.0, AMBER, room=340, anchor="right")
+            page.write(text, button.x - 24, box.middle[1], 17.0, AMBER, room=340, anchor="right")
             page.button("sit", button, "Take a seat", kind="main", enabled=not full)
             return
         if link.table.phase is Phase.REVEAL:
-            said = "Seeding the dice…"
-            page.write(said, box.right, box.middle[1], 18.0, AMBER, room=500, anchor="right")
+            message = "Seeding the dice…"
+            page.write(message, box.right, box.middle[1], 18.0, AMBER, room=500, anchor="right")
             return
         ready = bool(link.table.seats[link.place].nonce_hash)
         start = Box(box.x + 850, box.y, 350, box.height)

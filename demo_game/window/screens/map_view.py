@@ -103,11 +103,11 @@ def _new_dice_badge(page: Page, chart: MapLayout, territory: int, count: int) ->
     """Draw a "+N" badge above a territory's label, to show how many dice the territory just received."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
-    words, size = f"+{count}", 14.0 * unit
-    width, height = page.look.measure(words, size, True) + 12 * unit, 19 * unit
+    text, size = f"+{count}", 14.0 * unit
+    width, height = page.frame_context.measure(text, size, True) + 12 * unit, 19 * unit
     spot = Box(x + 4 * unit, y - 30 * unit, width, height)
     page.panel(spot, GREEN, radius=height / 2, layer=8)
-    page.write(words, *spot.middle, size, _INK, room=width, bold=True, anchor="center", layer=8)
+    page.write(text, *spot.middle, size, _INK, room=width, bold=True, anchor="center", layer=8)
 
 
 def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, reach: set[int]) -> None:
@@ -117,10 +117,10 @@ def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, reach: set[int
         page.draw(hexes.outline(chart, view.aim.cursor, 2.4, ink((255, 255, 255))), 8)
     if looked == SEA or not view.mine or looked not in reach:
         return
-    words = odds(view.shown.position, view.aim.chosen, looked)
+    text = odds(view.shown.position, view.aim.chosen, looked)
     x, y = chart.label_at(looked)
-    width = page.look.measure(words, 16.0, True) + 22
+    width = page.frame_context.measure(text, 16.0, True) + 22
     top = y - 46 if y - 46 > 70 else y + 18
     page.panel(Box(x - width / 2, top, width, 28), (20, 26, 38), radius=14.0, layer=9)
     page.draw(shapes.frame(x - width / 2, top, width, 28, 14.0, 1.5, ink(AMBER)), 10)
-    page.write(words, x, top + 14, 16.0, TEXT, room=width - 8, bold=True, anchor="center", layer=10)
+    page.write(text, x, top + 14, 16.0, TEXT, room=width - 8, bold=True, anchor="center", layer=10)

@@ -50,10 +50,10 @@ class Menu(Screen):
         self._seen: object = None
         self._listed: tuple[failover.ListedGame, ...] = ()
 
-    def page(self, look: FrameContext) -> Page:
-        page = Page(look)
-        left = (look.width - 1120) / 2
-        top = (look.height - 720) / 2
+    def page(self, frame_context: FrameContext) -> Page:
+        page = Page(frame_context)
+        left = (frame_context.width - 1120) / 2
+        top = (frame_context.height - 720) / 2
         below = 0.0
         if self._games:
             below = 40.0
@@ -71,7 +71,7 @@ class Menu(Screen):
     def _error_panel(self, page: Page, right: float, middle: float) -> None:
         """Draw an error message at the top of the menu. Errors from joining go below the ticket field instead."""
         lines = page.wrapped(self._error, 15.0, 600.0)[:3]
-        wide = 40 + max(page.look.measure(line, 15.0, False) for line in lines)
+        wide = 40 + max(page.frame_context.measure(line, 15.0, False) for line in lines)
         high = 24.0 + 22 * len(lines)
         page.panel(Box(right - wide, middle - high / 2, wide, high), FAULT)
         for number, line in enumerate(lines):
@@ -84,8 +84,8 @@ class Menu(Screen):
         name = self.fields["name"]
         page.write("Your name", inner.x, inner.y + 4, 15.0, QUIET, room=200)
         if name.was_truncated:
-            said = f"Up to {NAME_LENGTH_MAX} characters"
-            page.write(said, inner.right, inner.y + 4, 15.0, AMBER, room=240, anchor="right")
+            text = f"Up to {NAME_LENGTH_MAX} characters"
+            page.write(text, inner.right, inner.y + 4, 15.0, AMBER, room=240, anchor="right")
         page.field("name", Box(inner.x, inner.y + 20, inner.width, 44), name, "Shown to other players")
         host = Box(inner.x, inner.y + 78, inner.width, 56)
         page.button("host", host, "Host a game", "Invite your friends", kind="quiet" if self._games else "main")
@@ -134,9 +134,9 @@ class Menu(Screen):
             more = f"{len(games) - shown} more not shown. Ask the host for a code."
             page.write(more, box.x, box.y + 18 + ROW_HEIGHT * shown + 12, 14.0, QUIET, room=box.width)
         if not games:
-            trouble = self._context.browser.error
-            said = f"Search failed: {trouble}" if trouble else "No games found yet. Searching…"
-            page.paragraph(said, Box(box.x, box.y + 20, box.width, 60), 15.0, AMBER if trouble else QUIET)
+            search_error = self._context.browser.error
+            text = f"Search failed: {search_error}" if search_error else "No games found yet. Searching…"
+            page.paragraph(text, Box(box.x, box.y + 20, box.width, 60), 15.0, AMBER if search_error else QUIET)
 
     def _foot(self, page: Page, x: float, y: float) -> None:
         buttons = (
@@ -146,8 +146,8 @@ class Menu(Screen):
             ("rules", "How to play"),
             ("quit", "Quit"),
         )
-        for number, (name, words) in enumerate(buttons):
-            page.button(name, Box(x + 228 * number, y, 208, 46), words, size=16.0)
+        for number, (name, text) in enumerate(buttons):
+            page.button(name, Box(x + 228 * number, y, 208, 46), text, size=16.0)
 
     # --- input ---
 

@@ -33,15 +33,15 @@ class Network(Card):
         facts = (
             f"Term {status.term} · log {status.last_log_index} · applied {status.applied_index} · on disk "
             f"{status.durable_index}",
-            f"State {link.agreement.summary_text(page.look.now) or '…'} · "
+            f"State {link.agreement.summary_text(page.frame_context.now) or '…'} · "
             f"dice seal {link.table.seal.hex() or '–'}",
         )
         for number, line in enumerate(facts):
             page.write(line, box.x, y + 22 * number, 15.0, QUIET, room=500, layer=2)
         following = texts.next_host(status)
-        says = f"Next host: {following[0]} ({following[1]})" if following else "No other player can host."
+        text = f"Next host: {following[0]} ({following[1]})" if following else "No other player can host."
         colour = GREEN if following else AMBER
-        page.write(says, box.right, y, 15.0, colour, room=box.width - 520, anchor="right", layer=2)
+        page.write(text, box.right, y, 15.0, colour, room=box.width - 520, anchor="right", layer=2)
         survives = status.failures_survived
         if survives is not None:
             many = f"{survives} crash{'' if survives == 1 else 'es'} at a time" if survives > 0 else "0 crashes"

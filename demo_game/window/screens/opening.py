@@ -21,22 +21,25 @@ class OpeningScreen(Screen):
         self._context = context
         self._since = context.now()
 
-    def page(self, look: FrameContext) -> Page:
-        page = Page(look)
+    def page(self, frame_context: FrameContext) -> Page:
+        page = Page(frame_context)
         page.redraw_in(0.25)
-        box = Box((look.width - 520) / 2, (look.height - 240) / 2, 520, 240)
+        box = Box((frame_context.width - 520) / 2, (frame_context.height - 240) / 2, 520, 240)
         page.card(box)
         link = self._context.link
         joins = link is not None and link.opening.ticket is not None
-        words = "Joining the table…" if joins else "Opening the table…"
+        text = "Joining the table…" if joins else "Opening the table…"
         if link is not None and link.solo:
-            words = "Generating the map…"
-        page.write(words, look.width / 2, box.y + 60, 22.0, room=480, bold=True, anchor="center")
-        lit = int((look.now - self._since) * 4) % 8
+            text = "Generating the map…"
+        page.write(text, frame_context.width / 2, box.y + 60, 22.0, room=480, bold=True, anchor="center")
+        lit = int((frame_context.now - self._since) * 4) % 8
         for colour, shade in enumerate(SEATS):
             alpha = 255 if colour == lit else 70
             page.draw(
-                glyphs.glyph(colour, look.width / 2 - 126 + 36 * colour, box.y + 116, 20.0, ink(shade, alpha)), 2
+                glyphs.glyph(
+                    colour, frame_context.width / 2 - 126 + 36 * colour, box.y + 116, 20.0, ink(shade, alpha)
+                ),
+                2,
             )
         page.button("cancel", Box(box.middle[0] - 90, box.bottom - 70, 180, 44), "Cancel", "")
         return page

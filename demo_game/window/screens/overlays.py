@@ -150,10 +150,10 @@ class GiveUpCard(Card):
     def fill(self, page: Page, box: Box) -> None:
         link = self.context.link
         alone = link is not None and len(playing(link.table)) <= 1
-        words = "A bot will finish the game for you while you watch."
+        text = "A bot will finish the game for you while you watch."
         if alone:
-            words = "The bots will quickly finish the game. You can then view the results and play again."
-        page.paragraph(words, Box(box.x, box.y, box.width, 90))
+            text = "The bots will quickly finish the game. You can then view the results and play again."
+        page.paragraph(text, Box(box.x, box.y, box.width, 90))
         middle = box.bottom - 52
         page.button("play on", Box(box.x, middle, 250, 54), "Keep playing", kind="main")
         page.button("surrender", Box(box.right - 250, middle, 250, 54), "Give up")
@@ -183,13 +183,13 @@ class ContinueAloneCard(Card):
             Box(box.x, box.y, box.width, 90),
         )
         lost = self._lost()
-        told = "Checking for missing moves…" if lost is None else "No missing moves detected."
+        text = "Checking for missing moves…" if lost is None else "No missing moves detected."
         if lost:
-            told = (
+            text = (
                 f"This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
                 "lost."
             )
-        page.paragraph(told, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
+        page.paragraph(text, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
         middle = box.bottom - 52
         wait, alone = ("quiet", "main") if lost == 0 else ("main", "quiet")
         page.button("keep waiting", Box(box.x, middle, 250, 54), "Keep waiting", kind=wait)
@@ -225,8 +225,8 @@ class Remove(Card):
 
     def fill(self, page: Page, box: Box) -> None:
         called = page.truncated(self._called, 17.0, 330)
-        words = f"{called} will need a new ticket to rejoin. All existing tickets will stop working."
-        page.paragraph(words, Box(box.x, box.y, box.width, 90))
+        text = f"{called} will need a new ticket to rejoin. All existing tickets will stop working."
+        page.paragraph(text, Box(box.x, box.y, box.width, 90))
         middle = box.bottom - 52
         page.button("keep", Box(box.x, middle, 250, 54), "Cancel")
         page.button("remove", Box(box.right - 250, middle, 250, 54), "Remove", kind="danger")

@@ -43,22 +43,22 @@ class Playback(Screen):
     def _table(self) -> Table:
         return self._tables[self._at]
 
-    def page(self, look: FrameContext) -> Page:
-        page = Page(look)
+    def page(self, frame_context: FrameContext) -> Page:
+        page = Page(frame_context)
         table = self._table
-        side = Box(look.width - WIDTH - 16, 16, WIDTH, look.height - 32)
-        foot = Box(24, look.height - 142, side.x - 48, 60)
+        side = Box(frame_context.width - WIDTH - 16, 16, WIDTH, frame_context.height - 32)
+        foot = Box(24, frame_context.height - 142, side.x - 48, 60)
         if self._context.toast_messages:
             toast_strip(page, foot, self._context.toast_messages)
         if table.position is not None:
-            land = Box(20, 40, side.x - 40, look.height - 40 - 150)
+            land = Box(20, 40, side.x - 40, frame_context.height - 40 - 150)
             chart = hexes.chart(table.position.land, land)
             shown = ShownPosition(table.position, table.battle, running=False, rolling=False, part=1.0)
             view = MapView(table, shown, False, Aim(), None, {}, (), -1, 1.0, False)
             draw_map(page, chart, view)
             if not self._context.toast_messages:
                 dice_strip(page, foot, table, shown, place=-1, waits=False, rolls=False)
-        self._controls(page, Box(24, look.height - 68, side.x - 48, 48))
+        self._controls(page, Box(24, frame_context.height - 68, side.x - 48, 48))
         self._panel(page, side)
         return page
 
@@ -71,10 +71,10 @@ class Playback(Screen):
             ("last", "»"),
         )
         x = box.x
-        for name, words in names:
+        for name, text in names:
             width = 96.0 if name == "play" else 52.0
             kind = "main" if name == "play" else "quiet"
-            page.button(name, Box(x, box.y, width, box.height), words, kind=kind)
+            page.button(name, Box(x, box.y, width, box.height), text, kind=kind)
             x += width + 8
         bar = Box(x + 8, box.y, box.right - x - 8, box.height)
         y = bar.middle[1]

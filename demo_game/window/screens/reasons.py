@@ -33,7 +33,7 @@ def luck(seat: Seat) -> str:
     if not seat.dice_thrown:
         return "–"
     off = (seat.pips - 3.5 * seat.dice_thrown) / math.sqrt(_VARIANCE * seat.dice_thrown)
-    return next(words for limit, words in _LUCK if off < limit)
+    return next(text for limit, text in _LUCK if off < limit)
 
 
 def reasons(table: Table, place: int, seats: list[SeatStats]) -> list[str]:
@@ -50,7 +50,7 @@ def reasons(table: Table, place: int, seats: list[SeatStats]) -> list[str]:
     rival = next(other for other in ranked(table) if other != place) if has_won else winner
     found = _compared(mine, seats[rival], _short_name(table.seats[rival]), has_won)
     found += _won(mine) if has_won else _lost(table, place, mine)
-    return [words for weight, words in sorted(found, key=lambda each: -each[0])[:SHOWN] if weight > WEIGHT_MIN]
+    return [text for weight, text in sorted(found, key=lambda each: -each[0])[:SHOWN] if weight > WEIGHT_MIN]
 
 
 def _compared(mine: SeatStats, theirs: SeatStats, name: str, has_won: bool) -> list[Reason]:
@@ -90,8 +90,8 @@ def _lost(table: Table, place: int, mine: SeatStats) -> list[Reason]:
     if mine.lost:
         worst = max(mine.lost, key=lambda number: sum(mine.lost[number].values()))
         taken = mine.lost[worst]
-        count, taker = sum(taken.values()), max(taken, key=lambda seat: taken[seat])
-        who = _short_name(table.seats[taker]) + (" and others" if len(taken) > 1 else "")
+        count, conqueror = sum(taken.values()), max(taken, key=lambda seat: taken[seat])
+        who = _short_name(table.seats[conqueror]) + (" and others" if len(taken) > 1 else "")
         weight = 3 * count / table.options.size.territories
         found.append((weight, f"In round {worst}, {who} took {count} of your territories."))
     return found

@@ -46,8 +46,8 @@ class Replays(Card):
             row, column = divmod(number, COLUMNS)
             self._replay(page, Box(box.x + column * (wide + 16), box.y + row * (high + 12), wide, high), path)
         if not self._files:
-            said = "No replays yet. Finished games appear here."
-            page.write(said, *box.middle, 17.0, QUIET, room=box.width, anchor="center", layer=2)
+            text = "No replays yet. Finished games appear here."
+            page.write(text, *box.middle, 17.0, QUIET, room=box.width, anchor="center", layer=2)
         foot = Box(box.x, box.bottom - 44, box.width, 44)
         page.field(
             "replay file", Box(foot.x, foot.y, 420, 44), self.fields["replay file"], "Path to a replay file"
@@ -71,8 +71,8 @@ class Replays(Card):
             page.write(path.stem if preview is None else "Invalid replay", x, y, 15.0, room=room - 118, layer=2)
             page.write(preview or "…", x, y + 24, 13.0, QUIET, room=room, layer=2)
             return
-        said = f"{preview.winner} won" if preview.winner else "Unfinished game"
-        page.write(said, x, y, 15.0, room=room - 118, bold=True, layer=2)
+        text = f"{preview.winner} won" if preview.winner else "Unfinished game"
+        page.write(text, x, y, 15.0, room=room - 118, bold=True, layer=2)
         last, table = preview.last, preview.middle
         if last.position is None or table.position is None:
             return

@@ -66,8 +66,8 @@ class Results(Card):
     def _table(self) -> Table | None:
         return self.context.link.table if self.context.link is not None else None
 
-    def page(self, look: FrameContext) -> Page:
-        page = super().page(look)
+    def page(self, frame_context: FrameContext) -> Page:
+        page = super().page(frame_context)
         table, link = self._table, self.context.link
         if table is not None and link is not None and self._rank(table, link.place) == 1:
             self._confetti(page)
@@ -81,15 +81,15 @@ class Results(Card):
 
     def _confetti(self, page: Page) -> None:
         """Draw seat symbols that fall behind the dialog like confetti, or stay still in reduced motion mode."""
-        gone_s = page.look.now - self._since
+        gone_s = page.frame_context.now - self._since
         still = self.context.saved.settings.low_motion
         if not still and gone_s < CONFETTI_S:
             page.redraw_in(CONFETTI_FRAME_S)
         for number in range(CONFETTI_COUNT):
             across, up, speed, sign = hashlib.blake2s(bytes([number]), digest_size=4).digest()
-            fallen = (up / 255 if still else gone_s * (0.35 + speed / 400) - up / 200) * page.look.height
-            if 0 < fallen < page.look.height:
-                x = round(page.look.width * across / 255)
+            fallen = (up / 255 if still else gone_s * (0.35 + speed / 400) - up / 200) * page.frame_context.height
+            if 0 < fallen < page.frame_context.height:
+                x = round(page.frame_context.width * across / 255)
                 page.draw(glyphs.glyph(sign % 8, x, round(fallen), 18.0, ink(SEATS[sign % 8], 210)), -1)
 
     def fill(self, page: Page, box: Box) -> None:
@@ -100,17 +100,17 @@ class Results(Card):
         self._chart(page, Box(box.x, box.y + 40, 540, 270), table)
         self._ranks(page, Box(box.x + 580, box.y + 34, box.width - 580, 370), table, link.place)
         self._analysis(page, Box(box.x, box.y + 326, 540, 112), table, link.place)
-        agreed = link.agreement.summary(page.look.now)
+        agreed = link.agreement.summary(page.frame_context.now)
         moves = [move for move in link.host_changes.recent if move.seal_before and move.game == table.game]
-        said = [f"Result confirmed by all {agreed[2]} computers."] if agreed[1] == agreed[2] > 1 else []
+        notes = [f"Result confirmed by all {agreed[2]} computers."] if agreed[1] == agreed[2] > 1 else []
         if moves:
             gaps = ", ".join(f"{move.gap_ms:.0f} ms" for move in moves)
-            said.append(f"{'Host migration' if len(moves) == 1 else f'{len(moves)} host migrations'}: {gaps}.")
+            notes.append(f"{'Host migration' if len(moves) == 1 else f'{len(moves)} host migrations'}: {gaps}.")
         foot = box.bottom - 56
-        page.write(" ".join(said), box.x, foot - 20, 14.0, QUIET, room=box.width, layer=2)
-        words = ("Play again", "On a new map") if link.solo else ("Rematch", "Back to the lobby")
+        page.write(" ".join(notes), box.x, foot - 20, 14.0, QUIET, room=box.width, layer=2)
+        labels = ("Play again", "On a new map") if link.solo else ("Rematch", "Back to the lobby")
         main = Box(box.x, foot, 230, 56)
-        page.button("rematch", main, *words, kind="main", enabled=link.place >= 0)
+        page.button("rematch", main, *labels, kind="main", enabled=link.place >= 0)
         page.button(
             "save", Box(box.x + 244, foot, 230, 56), "Save replay", self._saved_as or "Keep it permanently"
         )
@@ -122,7 +122,7 @@ class Results(Card):
         assert table.position is not None and table.position.outcome is not None
         rank, outcome = self._rank(table, place), table.position.outcome
         winner, x = table.seats[outcome.winner].name, box.x
-        said = "You won!" if rank == 1 else f"You placed {ordinal(rank)} of {len(table.seats)}"
+        text = "You won!" if rank == 1 else f"You placed {ordinal(rank)} of {len(table.seats)}"
         if rank:
             medal = _MEDALS[rank - 1] if rank <= len(_MEDALS) else RAISED
             page.draw(shapes.disc(x + 30, box.y + 34, 29.0, ink(medal)), 2)
@@ -130,12 +130,12 @@ class Results(Card):
             page.write(str(rank), x + 30, box.y + 34, 30.0, colour, room=40, bold=True, anchor="center", layer=3)
             x += 78
         else:
-            said = (
+            text = (
                 "You gave up"
                 if place >= 0
                 else page.format_to_fit("{} won", (winner,), 34.0, box.right - x, bold=True)
             )
-        page.write(said, x, box.y + 22, 34.0, AMBER if rank == 1 else TEXT, room=box.right - x, bold=True, layer=2)
+        page.write(text, x, box.y + 22, 34.0, AMBER if rank == 1 else TEXT, room=box.right - x, bold=True, layer=2)
         how = f"{_HOW[outcome.reason]} after {table.position.round} rounds."
         if place == outcome.winner and not rank:
             how = f"the bot in your seat won: {how}"
@@ -148,13 +148,13 @@ class Results(Card):
         """Draw the reasons why the player won or lost, once the background analysis has finished."""
         if len(self._account) != len(table.seats) or not self._rank(table, place):
             return
-        said = reasons(table, place, self._account)
+        sentences = reasons(table, place, self._account)
         if self._rank(table, place) != 1 and (best := best_moment(self._account[place])):
-            said.append(best)
+            sentences.append(best)
         y = box.y
-        for words in said:
+        for text in sentences:
             page.draw(shapes.disc(box.x + 5, y + 11, 3.5, ink(AMBER)), 2)
-            y = page.paragraph(words, Box(box.x + 18, y, box.width - 18, 46), 15.0, layer=2) + 3
+            y = page.paragraph(text, Box(box.x + 18, y, box.width - 18, 46), 15.0, layer=2) + 3
 
     def _chart(self, page: Page, box: Box, table: Table) -> None:
         """Draw a line chart of each seat's territory count by round."""

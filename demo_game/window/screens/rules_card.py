@@ -57,11 +57,11 @@ class Rules(Card):
 
     def fill(self, page: Page, box: Box) -> None:
         wide = 224.0
-        for number, words in enumerate(_STEPS):
+        for number, text in enumerate(_STEPS):
             frame = Box(box.x + number * (wide + 14), box.y, wide, 128)
             page.panel(frame, ROW, radius=8.0)
             (self._aim, self._roll, self._move_in)[number](page, frame.inset(14, 10))
-            page.paragraph(words, Box(frame.x + 4, frame.bottom + 8, wide - 8, 70), 14.0, QUIET, layer=2)
+            page.paragraph(text, Box(frame.x + 4, frame.bottom + 8, wide - 8, 70), 14.0, QUIET, layer=2)
         y = box.y + 218
         for rule in _RULES:
             page.draw(rounded(box.x, y + 8, 6, 6, 3, ink(AMBER)), 2)

@@ -39,9 +39,9 @@ def _with_whom(page: Page, game: SavedGame, size: float, room: float) -> str:
         names = list(game.people[:count])
         if count < len(game.people):
             names.append(f"{len(game.people) - count} more")
-        told = f"With {texts.listed(names)}"
-        if page.look.measure(told, size, False) <= room:
-            return told
+        text = f"With {texts.listed(names)}"
+        if page.frame_context.measure(text, size, False) <= room:
+            return text
     more = f" and {len(game.people) - 1} more" if len(game.people) > 1 else ""
     return page.format_to_fit(f"With {{}}{more}", game.people[:1], size, room)
 
@@ -53,9 +53,9 @@ def _when(game: SavedGame) -> str:
 def rejoin_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
     """Draw a button that rejoins a saved game."""
     when = f" · {_when(game)}"
-    room = box.width - 24 - page.look.measure(when, SMALL, False)
-    words = f"Rejoin your {'game' if game.is_running else 'table'} ({game.words})"
-    page.button(name, box, words, _with_whom(page, game, SMALL, room) + when, kind="main")
+    room = box.width - 24 - page.frame_context.measure(when, SMALL, False)
+    text = f"Rejoin your {'game' if game.is_running else 'table'} ({game.words})"
+    page.button(name, box, text, _with_whom(page, game, SMALL, room) + when, kind="main")
 
 
 def strip(page: Page, box: Box, games: list[SavedGame]) -> None:
@@ -97,8 +97,8 @@ class RunningGames(Card):
             people = _with_whom(page, game, 15.0, room)
             page.write(people, spot.x + 28 + used, y, 15.0, WHITE, room=room, layer=2)
             page.button(f"forget {number}", Box(spot.right + 8, spot.y, 44, spot.height), "×", size=20.0)
-        said = "× removes a game from this list. The others continue without you."
-        page.write(said, box.x, box.bottom - 8, 14.0, QUIET, room=box.width, layer=2)
+        text = "× removes a game from this list. The others continue without you."
+        page.write(text, box.x, box.bottom - 8, 14.0, QUIET, room=box.width, layer=2)
 
     def act(self, name: str) -> None:
         match name.split(" "):

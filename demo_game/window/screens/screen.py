@@ -37,7 +37,7 @@ class Screen:
         self.first_focus = ""
         """Name of the button or field that has keyboard focus when the screen opens."""
 
-    def page(self, look: FrameContext) -> Page:
+    def page(self, frame_context: FrameContext) -> Page:
         """Return a `Page` with the shapes, text and clickable areas of the current frame."""
         raise NotImplementedError
 
@@ -103,7 +103,7 @@ class ScreenContext(Protocol):
     def back(self) -> None:
         """Close the topmost overlay."""
 
-    def toast(self, words: str) -> None:
+    def toast(self, message: str) -> None:
         """Show a message for a few seconds."""
 
     def copy(self, text: str) -> None:

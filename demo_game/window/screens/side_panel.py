@@ -38,7 +38,7 @@ class SidePanel:
         page.write(rounds, inner.x + 4, inner.y + 30, 13.0, QUIET, room=150)
         page.button("pause", Box(inner.right - 68, inner.y + 2, 68, 32), "Menu", size=14.0)
         y = inner.y + 48
-        now_ms = self._cluster_ms(link, page.look.now)
+        now_ms = self._cluster_ms(link, page.frame_context.now)
         for place, seat in enumerate(link.table.seats):
             self._player(page, Box(inner.x, y, inner.width, 42), link, position, place, seat, now_ms)
             y += 47
@@ -101,14 +101,14 @@ class SidePanel:
         """
         if link.status is None or link.solo:
             return row.y
-        said, names = texts.network_problem(link.status)
+        problem, names = texts.network_problem(link.status)
         if link.host_changes.quorum is not None:
-            said, names = "game paused", ()
+            problem, names = "game paused", ()
         lit = page.target("network", row)
         page.panel(row, mixed(ROW, TEXT, 12) if lit else ROW, radius=8.0)
-        page.draw(shapes.disc(row.x + 16, row.middle[1], 4.5, ink(AMBER if said else GREEN)), 2)
-        words = page.format_to_fit(f"Network: {said or 'OK'}", names, 14.0, row.width - 66)
-        page.write(words, row.x + 30, row.middle[1], 14.0, AMBER if said else TEXT, room=row.width - 66, layer=2)
+        page.draw(shapes.disc(row.x + 16, row.middle[1], 4.5, ink(AMBER if problem else GREEN)), 2)
+        text = page.format_to_fit(f"Network: {problem or 'OK'}", names, 14.0, row.width - 66)
+        page.write(text, row.x + 30, row.middle[1], 14.0, AMBER if problem else TEXT, room=row.width - 66, layer=2)
         page.write("F2", row.right - 10, row.middle[1], 13.0, QUIET, room=24, anchor="right", layer=2)
         if not self._context.dev:
             return row.bottom + 10

@@ -29,8 +29,8 @@ class StatisticsCard(Card):
     def fill(self, page: Page, box: Box) -> None:
         seen = self._seen
         if not seen.games:
-            said = "No statistics yet. Finish a game to see them."
-            page.write(said, *box.middle, 17.0, QUIET, room=box.width, anchor="center", layer=2)
+            text = "No statistics yet. Finish a game to see them."
+            page.write(text, *box.middle, 17.0, QUIET, room=box.width, anchor="center", layer=2)
             return
         tiles = (
             ("Games played", str(seen.games), TEXT),
@@ -66,8 +66,8 @@ class StatisticsCard(Card):
             page.panel(bar, RAISED, radius=6.0)
             if wins:
                 page.panel(Box(bar.x, bar.y, max(12.0, bar.width * wins / games), 12), GREEN, radius=6.0, layer=2)
-            said = f"{wins} of {games} won" if games else "No games"
-            page.write(said, box.right, y, 15.0, QUIET, room=150, anchor="right", layer=2)
+            text = f"{wins} of {games} won" if games else "No games"
+            page.write(text, box.right, y, 15.0, QUIET, room=150, anchor="right", layer=2)
 
     def _last(self, page: Page, box: Box, seen: Statistics) -> None:
         """Draw the player's rank in each recent game, with the newest game on the right."""

@@ -27,7 +27,7 @@ def clock_bar(page: Page, bar: Box, link: Link) -> None:
         return
     mine = seat.member == link.me and seat.is_person
     limit_ms = table.enforced_limit_ms
-    left_ms = max(0, limit_ms - link.used_ms(page.look.now)) if limit_ms else 0
+    left_ms = max(0, limit_ms - link.used_ms(page.frame_context.now)) if limit_ms else 0
     urgent = mine and limit_ms is not None and left_ms <= LAST_SECONDS_MS
     if limit_ms:
         page.draw(shapes.rounded(bar.x, bar.y, bar.width, bar.height, 4, ink((38, 45, 62))), 1)

@@ -56,10 +56,10 @@ class Overview:
     complaints: tuple[str, ...] = ()
 
 
-def overview_page(shown: Overview, look: FrameContext) -> Page:
+def overview_page(shown: Overview, frame_context: FrameContext) -> Page:
     """Lay out the overview page for one frame."""
-    page = Page(look)
-    whole = Box(20, 18, look.width - 40, look.height - 36)
+    page = Page(frame_context)
+    whole = Box(20, 18, frame_context.width - 40, frame_context.height - 36)
     _heading(page, Box(whole.x, whole.y, whole.width, 62), shown)
     y = whole.y + 74
     third = (whole.width - 2 * _GAP) / 3
@@ -88,8 +88,8 @@ def overview_page(shown: Overview, look: FrameContext) -> Page:
 
 def _heading(page: Page, box: Box, shown: Overview) -> None:
     page.write("HEXHOLD", box.x + 2, box.y + 22, 34.0, room=220, bold=True)
-    words = "Each player is a separate process. The host quits, crashes or freezes, and the game continues."
-    page.write(words, box.x + 236, box.y + 14, 17.0, QUIET, room=box.width - 236 - 130)
+    text = "Each player is a separate process. The host quits, crashes or freezes, and the game continues."
+    page.write(text, box.x + 236, box.y + 14, 17.0, QUIET, room=box.width - 236 - 130)
     game = f"round {shown.round}" if shown.round else "not started yet"
     count = f"{len(shown.players)} players on this computer, {game}"
     page.write(count, box.x + 236, box.y + 40, 17.0, QUIET, room=box.width - 236 - 130)
@@ -195,29 +195,29 @@ def _event_log(page: Page, box: Box, shown: Overview) -> None:
     page.card(box)
     page.write("EVENT LOG", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     rows: list[tuple[str, str]] = []
-    for at_ms, words in shown.story[-EVENTS_SHOWN:]:
-        first, *more = page.wrapped(words, 15.0, box.width - 86)
+    for at_ms, text in shown.story[-EVENTS_SHOWN:]:
+        first, *more = page.wrapped(text, 15.0, box.width - 86)
         rows += [(format_clock(at_ms), first), *(("", line) for line in more)]
     fit = int((box.height - 46) // 22)
     y = box.y + 40
-    for when, words in rows[-fit:]:
+    for when, text in rows[-fit:]:
         page.write(when, box.x + 18, y + 11, 14.0, QUIET, room=44)
-        page.write(words, box.x + 66, y + 11, 15.0, room=box.width - 84)
+        page.write(text, box.x + 66, y + 11, 15.0, room=box.width - 84)
         y += 22
 
 
 def _foot(page: Page, box: Box, shown: Overview) -> None:
     """Draw the footer, which shows errors, the final result, the latest announcement or how to exit."""
-    words, ground = shown.banner, (26, 104, 70)
+    text, ground = shown.banner, (26, 104, 70)
     if shown.complaints:
-        words, ground = "; ".join(shown.complaints), (130, 40, 36)
+        text, ground = "; ".join(shown.complaints), (130, 40, 36)
     elif shown.is_over:
         count = len(shown.failovers)
         replaced = "1 host migration" if count == 1 else f"{count} host migrations"
-        words = f"Done: {replaced}, no moves lost or duplicated, all in sync."
-    if words:
+        text = f"Done: {replaced}, no moves lost or duplicated, all in sync."
+    if text:
         page.panel(box, ground)
-        page.write(words, *box.middle, 20.0, room=box.width - 40, bold=True, anchor="center", layer=2)
+        page.write(text, *box.middle, 20.0, room=box.width - 40, bold=True, anchor="center", layer=2)
     else:
         page.panel(box, ROW)
         page.write(

@@ -114,10 +114,12 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
     def _name_at(self, x: float, y: float) -> str:
         """Return the name of the clickable area at a point in the window, or "" if there is none."""
         width, height = self.get_size()
-        look = self._page.look if self._page is not None else None
-        if self._page is None or look is None:
+        frame_context = self._page.frame_context if self._page is not None else None
+        if self._page is None or frame_context is None:
             return ""
-        return self._page.target_at(x * look.width / max(1, width), (height - y) * look.height / max(1, height))
+        return self._page.target_at(
+            x * frame_context.width / max(1, width), (height - y) * frame_context.height / max(1, height)
+        )
 
     def on_mouse_motion(self, x: int, y: int, dx: int, dy: int) -> None:
         before, self._hover = self._hover, self._name_at(x, y)
@@ -162,10 +164,10 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
 
     thread = threading.Thread(target=work, name="showcase")
 
-    def look(dt: float) -> None:
+    def poll_timer(dt: float) -> None:
         overview.on_poll_timer(dt)
         if not thread.is_alive():
-            pyglet.clock.unschedule(look)
+            pyglet.clock.unschedule(poll_timer)
             pyglet.clock.schedule_interval(overview.on_poll_timer, POLL_S)
             pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else RESULTS_SHOWN_S)
 
@@ -173,7 +175,7 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
     for number in shutdown_signals():
         signal.signal(number, lambda *_: overview.close_soon())
     thread.start()
-    pyglet.clock.schedule_interval(look, POLL_S)
+    pyglet.clock.schedule_interval(poll_timer, POLL_S)
     if overlap:  # the players' windows open on top of the overview, so raise the overview again
         pyglet.clock.schedule_once(lambda _: overview.context and overview.activate(), 6.0)
     try:

@@ -57,20 +57,20 @@ class WindowDisplay:
     ) -> None:
         self._publish(self.shown())
 
-    def announce(self, words: str) -> None:
+    def announce(self, message: str) -> None:
         """Show a message in the footer for 6 s, and add it to the event log."""
-        self._banner, self._banner_at = words, time.monotonic()
-        self.tell(words)
+        self._banner, self._banner_at = message, time.monotonic()
+        self.log(message)
 
-    def tell(self, words: str) -> None:
+    def log(self, message: str) -> None:
         """Add a line to the event log."""
-        self._event_log.append((int((time.monotonic() - self._began) * 1_000), words))
+        self._event_log.append((int((time.monotonic() - self._began) * 1_000), message))
         self._shown_at = -1.0
         self.show()
 
     def show(self) -> None:
         """Publish the current overview, at most ten times a second."""
-        self._running.update(self._players.records, self._players.looked_at)
+        self._running.update(self._players.records, self._players.polled_at)
         now = time.monotonic()
         if now - self._shown_at >= SHOWN_EVERY_S:
             self._shown_at = now
@@ -100,7 +100,7 @@ class WindowDisplay:
 
     # --- screenshots ---
 
-    def take_picture(self, name: str) -> None:
+    def take_screenshot(self, name: str) -> None:
         """If the showcase is being recorded, save a screenshot of one player's window as `<name>.png`.
 
         If `name` is `banner`, this also saves a screenshot of the overview window.

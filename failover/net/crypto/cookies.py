@@ -142,8 +142,8 @@ class CookieMaker:
 
     def cookie(self, source: AnyAddress) -> bytes:
         """Return the cookie for `source`, which is valid until the secret is rotated."""
-        told = repr(source).encode()
-        return blake2s(told, key=self._secret, digest_size=COOKIE_SIZE).digest()
+        encoded = repr(source).encode()
+        return blake2s(encoded, key=self._secret, digest_size=COOKIE_SIZE).digest()
 
 
 def mac2(cookie: bytes, digest: bytes, mac1: bytes) -> bytes:
@@ -154,9 +154,9 @@ def mac2(cookie: bytes, digest: bytes, mac1: bytes) -> bytes:
     return blake2s(digest + mac1, key=cookie, digest_size=16).digest()
 
 
-def is_valid_mac2(cookie: bytes, digest: bytes, mac1: bytes, found: bytes) -> bool:
+def is_valid_mac2(cookie: bytes, digest: bytes, mac1: bytes, received: bytes) -> bool:
     """Return whether `received` is the correct cookie MAC (mac2) for a datagram, comparing in constant time."""
-    return hmac.compare_digest(mac2(cookie, digest, mac1), found)
+    return hmac.compare_digest(mac2(cookie, digest, mac1), received)
 
 
 class ReceivedCookies:
@@ -169,7 +169,7 @@ class ReceivedCookies:
 
     def keep(self, cookie: bytes, source: AnyAddress, now: float) -> None:
         """Store a cookie from `source`, so that later handshake attempts to that address can include it."""
-        self._kept = {place: kept for place, kept in self._kept.items() if now < kept[1]}
+        self._kept = {address: kept for address, kept in self._kept.items() if now < kept[1]}
         self._kept.pop(source, None)
         if len(self._kept) >= KEPT_MAX:
             del self._kept[next(iter(self._kept))]

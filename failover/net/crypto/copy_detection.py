@@ -20,7 +20,7 @@ from failover.ids import MemberId, immutable
 
 NONCE_SIZE, MAC_SIZE = 8, 16
 SEAL_SIZE = NONCE_SIZE + MAC_SIZE
-MET_MAX = 256
+KNOWN_PEERS_MAX = 256
 """The most peers whose latest process start (incarnation) is remembered.
 
 The peer whose entry was updated least recently is evicted first.
@@ -39,10 +39,10 @@ class SealedIncarnation:
     seal: bytes
 
 
-NO_RUN = SealedIncarnation(0, bytes(SEAL_SIZE))
+NO_INCARNATION = SealedIncarnation(0, bytes(SEAL_SIZE))
 
 
-def sealed_run(private_key: bytes, incarnation: int, nonce: bytes) -> SealedIncarnation:
+def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> SealedIncarnation:
     """Add a seal (a nonce and a MAC) to `incarnation`, the number that identifies one start of a process.
 
     Only the owner of `private_key` can compute the MAC.
@@ -95,18 +95,18 @@ class CopyDetector:
 
     def of(self, member: MemberId) -> SealedIncarnation:
         """Return a member's latest known process start, or `NO_INCARNATION` if none is known."""
-        return self.met.get(member, NO_RUN)
+        return self.met.get(member, NO_INCARNATION)
 
-    def record_incarnation(self, member: MemberId, run: SealedIncarnation) -> None:
+    def record_incarnation(self, member: MemberId, sealed: SealedIncarnation) -> None:
         """Record an authenticated process start (incarnation) of a member, if it is the newest so far."""
-        if run.incarnation > self.of(member).incarnation:
+        if sealed.incarnation > self.of(member).incarnation:
             self.met.pop(member, None)
-            self.met[member] = run
-            if len(self.met) > MET_MAX:
+            self.met[member] = sealed
+            if len(self.met) > KNOWN_PEERS_MAX:
                 del self.met[next(iter(self.met))]
             self.on_met()
 
-    def on_own_incarnation_reported(self, run: SealedIncarnation) -> None:
+    def on_own_incarnation_reported(self, sealed: SealedIncarnation) -> None:
         """Handle a peer's report that it has seen another process start (incarnation) of this member.
 
         The peer is not trusted. The report counts only if its seal, a MAC under this member's own key, is valid.
@@ -115,10 +115,10 @@ class CopyDetector:
         previous one and the current one. Incarnations up to the previous one are the storage's own history, and
         are ignored.
         """
-        is_foreign = run.incarnation > self._previous and run != self.own
-        proof = sealed_run(self._private_key, run.incarnation, run.seal[:NONCE_SIZE])
-        if not (is_foreign and hmac.compare_digest(run.seal, proof.seal)):
+        is_foreign = sealed.incarnation > self._previous and sealed != self.own
+        proof = seal_incarnation(self._private_key, sealed.incarnation, sealed.seal[:NONCE_SIZE])
+        if not (is_foreign and hmac.compare_digest(sealed.seal, proof.seal)):
             self._counters["response: later run without proof"] += 1
         elif self.later is None:
-            self.later = run
+            self.later = sealed
             self.on_later()

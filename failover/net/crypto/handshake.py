@@ -40,7 +40,7 @@ from failover.ids import NO_GENERATION, ClusterId, Generation, immutable
 from failover.net import addresses
 from failover.net.addresses import Address
 from failover.net.crypto import cookies
-from failover.net.crypto.copy_detection import NO_RUN, SEAL_SIZE, SealedIncarnation
+from failover.net.crypto.copy_detection import NO_INCARNATION, SEAL_SIZE, SealedIncarnation
 from failover.net.datagram import DATAGRAM_SIZE_MAX, VERSION
 
 TYPE_INITIATION, TYPE_RESPONSE = 1, 2
@@ -86,7 +86,7 @@ class InitiationPayload:
     """The initiator's display name, at most 64 bytes of UTF-8."""
     addresses: tuple[Address, ...] = ()
     """Candidate addresses at which the initiator claims to be reachable. They are unverified."""
-    seal: bytes = NO_RUN.seal
+    seal: bytes = NO_INCARNATION.seal
     """A nonce and a MAC that authenticate `incarnation`.
 
     Only the initiator can verify them (see `copy_detection`).
@@ -159,12 +159,12 @@ class ResponsePayload:
 
     This tells an initiator behind a NAT its public address.
     """
-    seal: bytes = NO_RUN.seal
+    seal: bytes = NO_INCARNATION.seal
     """A nonce and a MAC that authenticate `incarnation`.
 
     Only the responder can verify them (see `copy_detection`).
     """
-    met: SealedIncarnation = NO_RUN
+    met: SealedIncarnation = NO_INCARNATION
     """A process start of the initiator that the responder has seen, but the initiator's storage has no record of.
 
     If this is set, that storage is a copy or a backup, and the RESPONSE is a rejection that creates no channel.

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from failover.net.crypto.copy_detection import NO_RUN, SealedIncarnation
+from failover.net.crypto.copy_detection import NO_INCARNATION, SealedIncarnation
 
 ACCEPTED_MAX = 8
 """How many answered handshake initiations are remembered, so that their replays can be rejected.
@@ -25,7 +25,7 @@ class HandshakeReplayFilter:
 
     __slots__ = ("_accepted", "_before", "attempt", "run")
 
-    def __init__(self, run: SealedIncarnation = NO_RUN) -> None:
+    def __init__(self, run: SealedIncarnation = NO_INCARNATION) -> None:
         self.run = run
         """The latest start of the peer's process (its incarnation) that the peer has authenticated."""
         self.attempt = 0
@@ -39,16 +39,16 @@ class HandshakeReplayFilter:
         """The number that identifies the latest authenticated start of the peer's process."""
         return self.run.incarnation
 
-    def is_rolled_back(self, run: SealedIncarnation, previous: int) -> bool:
+    def is_rolled_back(self, sealed: SealedIncarnation, previous: int) -> bool:
         """Return whether the peer's storage was rolled back or copied.
 
         That is the case if the peer's process is unaware of one of its own earlier starts (incarnations) that this
         member has seen. A replayed datagram cannot cause a false positive, because it carries an old incarnation
         number.
         """
-        if run.incarnation == self.incarnation:
-            return run.seal != self.run.seal
-        return run.incarnation > self.incarnation > previous
+        if sealed.incarnation == self.incarnation:
+            return sealed.seal != self.run.seal
+        return sealed.incarnation > self.incarnation > previous
 
     def check(self, incarnation: int, attempt: int, *, is_at_its_address: bool) -> str | None:
         """Return None if the initiation may be accepted, or else the reason for dropping it.
@@ -65,14 +65,14 @@ class HandshakeReplayFilter:
             return "stale attempt"
         return None
 
-    def needs_copy_warning(self, run: SealedIncarnation, previous: int, attempt: int) -> bool:
+    def needs_copy_warning(self, sealed: SealedIncarnation, previous: int, attempt: int) -> bool:
         """Return whether the reply to a handshake initiation must warn the peer that its storage is a copy.
 
         Each initiation gets at most one such warning.
         """
-        if (run.incarnation, attempt) in self._accepted:
+        if (sealed.incarnation, attempt) in self._accepted:
             return False
-        return self.is_rolled_back(run, previous) or self._is_predecessor_alive(run.incarnation, attempt)
+        return self.is_rolled_back(sealed, previous) or self._is_predecessor_alive(sealed.incarnation, attempt)
 
     def _is_predecessor_alive(self, incarnation: int, attempt: int) -> bool:
         """Return whether the peer's previous process is still sending, so that two processes share one identity.
@@ -88,10 +88,10 @@ class HandshakeReplayFilter:
         """Record that a handshake initiation was answered, so that a replay of it is rejected."""
         self._accepted.append((incarnation, attempt))
 
-    def record_authenticated(self, run: SealedIncarnation, attempt: int = 0) -> None:
+    def record_authenticated(self, sealed: SealedIncarnation, attempt: int = 0) -> None:
         """Record the process start (incarnation) and the handshake attempt that the peer has authenticated."""
-        if run.incarnation > self.incarnation:
+        if sealed.incarnation > self.incarnation:
             self._before = (self.incarnation, self.attempt)
-            self.run, self.attempt = run, attempt
-        elif run.incarnation == self.incarnation:
+            self.run, self.attempt = sealed, attempt
+        elif sealed.incarnation == self.incarnation:
             self.attempt = max(self.attempt, attempt)

@@ -92,9 +92,9 @@ class FaultyTransport:
         """The datagrams dropped by fault injection and by the wrapped transport, by reason."""
         real = self._transport.counters if isinstance(self._transport, CountsLosses) else {}
         counted = Counter(real)
-        for way in (self._sent, self._received):
-            counted["faults: lost on demand"] += way.lost
-            counted["faults: line is full"] += way.overflowed
+        for link in (self._sent, self._received):
+            counted["faults: lost on demand"] += link.lost
+            counted["faults: line is full"] += link.overflowed
         return +counted
 
     def _put(self, direction: Direction, data: bytes, address: Address, now: float) -> None:

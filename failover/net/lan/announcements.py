@@ -148,12 +148,12 @@ class AnnouncementListener:
         if not near:
             raise MalformedBytes("not of this network")
         found = self._found.setdefault(member, {})
-        is_news = near not in found
+        is_new = near not in found
         found.pop(near, None)
         found[near] = None
         if len(found) > FOUND_MAX:
             del found[next(iter(found))]
-        return member if is_news else None
+        return member if is_new else None
 
     @staticmethod
     def _identify_member(
@@ -167,8 +167,8 @@ class AnnouncementListener:
 
     def addresses_of(self, member: MemberId) -> tuple[Address, ...]:
         """Return the addresses announced for a member, newest first."""
-        said = reversed(self._found.get(member, {}))
-        return tuple(dict.fromkeys(address for addresses in said for address in addresses))[:ADDRESSES_MAX]
+        announced = reversed(self._found.get(member, {}))
+        return tuple(dict.fromkeys(address for addresses in announced for address in addresses))[:ADDRESSES_MAX]
 
     def forget_former_members(self) -> None:
         """Discard the addresses of peers that are no longer members."""

@@ -83,17 +83,17 @@ class UdpLanSockets:
     def _open_discovery_socket(self) -> socket.socket:
         try:
             # Bind to all interfaces: on some systems, a socket bound to one address receives no broadcasts.
-            calls = _open("", DISCOVERY_PORT, shared=True)
+            listener = _open("", DISCOVERY_PORT, shared=True)
         except OSError as error:
             raise PortInUse(
                 f"cannot listen for short codes on UDP port {DISCOVERY_PORT} ({error.strerror}); "
                 "use a ticket instead"
             ) from None
         for ip, _ in self._networks:
-            wish = struct.pack("4s4s", socket.inet_aton(DISCOVERY_GROUP), socket.inet_aton(ip))
+            request = struct.pack("4s4s", socket.inet_aton(DISCOVERY_GROUP), socket.inet_aton(ip))
             with suppress(OSError):  # without multicast, broadcasts still work
-                calls.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, wish)
-        return calls
+                listener.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, request)
+        return listener
 
     def send(self, data: bytes, address: Address) -> None:
         """Send a datagram, and count any socket error."""

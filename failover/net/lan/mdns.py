@@ -111,11 +111,11 @@ class ZeroconfMdns:
         except ImportError as error:
             log.warning("LAN discovery is disabled because zeroconf is not installed (%s)", error)
             return
-        note: TxtRecord | None = {}
-        while note is not None:
-            note = self._serve(zeroconf, note)
+        record: TxtRecord | None = {}
+        while record is not None:
+            record = self._serve(zeroconf, record)
 
-    def _serve(self, library: Any, note: TxtRecord) -> TxtRecord | None:
+    def _serve(self, library: Any, record: TxtRecord) -> TxtRecord | None:
         """Run zeroconf until the record or the network interfaces change, and return the next record to publish.
 
         zeroconf joins only the networks that exist when it starts, so it is restarted when they change. It is also
@@ -128,23 +128,23 @@ class ZeroconfMdns:
             engine = library.Zeroconf(interfaces=choice, ip_version=library.IPVersion.V4Only)
         except (OSError, RuntimeError) as error:  # zeroconf raises RuntimeError if no interface has an address
             self._warn_once("LAN discovery is temporarily unavailable: %s", error)
-            return self._next(note, networks)
+            return self._next(record, networks)
         try:
             browser = library.ServiceBrowser(engine, SERVICE, handlers=[self._on_service_change])
-            if note:
+            if record:
                 # Skip the mDNS probe for name conflicts, which takes a second. A random name will not conflict.
-                engine.register_service(self._service(library, note), cooperating_responders=True)
-            following = self._next(note, networks)
+                engine.register_service(self._service(library, record), cooperating_responders=True)
+            following = self._next(record, networks)
             browser.cancel()
         except Exception as error:  # a failure in zeroconf must not stop the game
             self._warn_once("LAN discovery was interrupted: %r", error)
-            return self._next(note, networks)
+            return self._next(record, networks)
         finally:
             with suppress(Exception):
                 engine.close()  # this sends the mDNS goodbye packets
         return following
 
-    def _next(self, note: TxtRecord, networks: Networks) -> TxtRecord | None:
+    def _next(self, record: TxtRecord, networks: Networks) -> TxtRecord | None:
         """Wait until a new TXT record is queued or the network interfaces change.
 
         Return the record to publish next, or None to shut down.
@@ -154,12 +154,12 @@ class ZeroconfMdns:
                 return self._to_publish.get(timeout=POLL_INTERVAL_S)
             except queue.Empty:
                 if _networks() != networks:
-                    return note
+                    return record
 
-    def _service(self, library: Any, note: TxtRecord) -> Any:
+    def _service(self, library: Any, record: TxtRecord) -> Any:
         name = self._entropy(8).hex()
         return library.ServiceInfo(
-            SERVICE, f"{name}.{SERVICE}", port=9, server=f"{name}.local.", properties=dict(note)
+            SERVICE, f"{name}.{SERVICE}", port=9, server=f"{name}.local.", properties=dict(record)
         )
 
     def _warn_once(self, text: str, error: Exception) -> None:
@@ -173,13 +173,13 @@ class ZeroconfMdns:
         if state_change.name == "Removed":
             return
         try:
-            note = read_untrusted(self._resolve(zeroconf, service_type, name).properties)
+            record = read_untrusted(self._resolve(zeroconf, service_type, name).properties)
         except Exception:  # a malicious record must not stop the service browser
-            note = None
-        if note is None:
+            record = None
+        if record is None:
             self.counters["announcement: not readable"] += 1
         else:
-            self._discovered.append(note)
+            self._discovered.append(record)
 
     @staticmethod
     def _resolve(engine: Any, service_type: str, name: str) -> Any:
@@ -206,9 +206,9 @@ def read_untrusted(properties: Mapping[bytes, bytes | None]) -> TxtRecord | None
     """Validate the properties of a TXT record and return them, or None if they are too large or malformed."""
     if not 0 < len(properties) <= KEYS_MAX:
         return None
-    note: dict[str, bytes] = {}
+    record: dict[str, bytes] = {}
     for key, value in properties.items():
         if len(key) != 1 or not key.isalpha() or value is None or len(value) > VALUE_SIZE_MAX:
             return None
-        note[key.decode("ascii", "replace")] = value
-    return note
+        record[key.decode("ascii", "replace")] = value
+    return record

@@ -29,7 +29,7 @@ from failover.net.lan.short_code_exchange import (
     split_untrusted,
 )
 
-SEEK_S = 12.0
+SEARCH_TIMEOUT_S = 12.0
 """How long the client tries to exchange a code for a ticket, in seconds.
 
 This is long enough for the server to pause after one or two wrong guesses by other clients.
@@ -74,10 +74,10 @@ class CodeClient:
         self._code = code.encode()
         self._entropy = entropy
         self._transmit = transmit
-        self._call = call
+        self._broadcast = call
         self._began = now
         self._nonce = entropy(NONCE_SIZE)
-        self._calls = [now + after for after in QUERY_SCHEDULE_S]
+        self._query_times = [now + after for after in QUERY_SCHEDULE_S]
         self._trials: dict[Address, _Trial] = {}
 
     def __repr__(self) -> str:
@@ -91,23 +91,23 @@ class CodeClient:
     @property
     def over_at(self) -> float:
         """When the search times out."""
-        return self._began + SEEK_S
+        return self._began + SEARCH_TIMEOUT_S
 
     @property
     def deadline(self) -> float:
         """The time at which `tick` must next be called."""
         again = min((trial.retransmit_at for trial in self._trials.values()), default=INFINITE)
-        return min(again, self._calls[0] if self._calls else INFINITE, self.over_at)
+        return min(again, self._query_times[0] if self._query_times else INFINITE, self.over_at)
 
     def tick(self, now: float) -> None:
         """Send the discovery query and retransmit unanswered requests, if they are due."""
-        if self._calls and now >= self._calls[0]:
-            self._calls = [at for at in self._calls if at > now]
-            self._call(datagram(SEEK, self._nonce, b""))
-        for giver, trial in self._trials.items():
+        if self._query_times and now >= self._query_times[0]:
+            self._query_times = [at for at in self._query_times if at > now]
+            self._broadcast(datagram(SEEK, self._nonce, b""))
+        for server, trial in self._trials.items():
             if now >= trial.retransmit_at:
                 trial.retransmit_at = now + RETRANSMIT_INTERVAL_S
-                self._transmit(trial.request, giver)
+                self._transmit(trial.request, server)
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
         """Handle an untrusted datagram. An invalid one is counted and gets no reply."""
@@ -132,9 +132,9 @@ class CodeClient:
         if len(self._trials) >= TRIALS_MAX:
             raise MalformedBytes("too many givers")
         side, nonce = SPAKE2_A(self._code, entropy_f=self._entropy, **IDS), self._entropy(NONCE_SIZE)
-        question = datagram(OPEN, nonce, cookie + side.start()[1:])
-        self._trials[source] = _Trial(nonce, side, question, now + RETRANSMIT_INTERVAL_S)
-        self._transmit(question, source)
+        request = datagram(OPEN, nonce, cookie + side.start()[1:])
+        self._trials[source] = _Trial(nonce, side, request, now + RETRANSMIT_INTERVAL_S)
+        self._transmit(request, source)
 
     def _on_answer(self, trial: _Trial, element: bytes, source: Address, now: float) -> None:
         trial.key = finish_untrusted(trial.side, b"B", element)

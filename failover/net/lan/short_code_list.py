@@ -59,9 +59,9 @@ class CodeLister:
         """The number of dropped datagrams, by reason."""
         self.over_at = now + within_s
         """The time at which the search ends. `games` does not change after that."""
-        self._call = call
+        self._broadcast = call
         self._nonce = entropy(NONCE_SIZE)
-        self._calls = [now + part * within_s for part in QUERY_SCHEDULE]
+        self._query_times = [now + part * within_s for part in QUERY_SCHEDULE]
         self._games: dict[Address, ListedGame] = {}
 
     def __repr__(self) -> str:
@@ -81,13 +81,13 @@ class CodeLister:
     @property
     def deadline(self) -> float:
         """The time at which `tick` must next be called."""
-        return min(self._calls[0] if self._calls else INFINITE, self.over_at)
+        return min(self._query_times[0] if self._query_times else INFINITE, self.over_at)
 
     def tick(self, now: float) -> None:
         """Broadcast the query if it is due."""
-        if self._calls and now >= self._calls[0]:
-            self._calls = [at for at in self._calls if at > now]
-            self._call(datagram(LIST, self._nonce, b""))
+        if self._query_times and now >= self._query_times[0]:
+            self._query_times = [at for at in self._query_times if at > now]
+            self._broadcast(datagram(LIST, self._nonce, b""))
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
         """Record the game in a LISTED reply. Any other datagram is counted and dropped."""

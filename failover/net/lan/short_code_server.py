@@ -185,9 +185,9 @@ class CodeServer:
             self._transmit(answer, source)
 
     def _has_room(self, source: Address, now: float) -> bool:
-        under_way = [each.source.ip for each in self._exchanges.values() if each.sealed is None]
+        in_progress = [each.source.ip for each in self._exchanges.values() if each.sealed is None]
         self._open_limit = self._open_limit or TokenBucket(OPEN_RATE, OPEN_BURST, now)
-        if len(under_way) >= EXCHANGES_MAX or under_way.count(source.ip) >= EXCHANGES_PER_SOURCE_MAX:
+        if len(in_progress) >= EXCHANGES_MAX or in_progress.count(source.ip) >= EXCHANGES_PER_SOURCE_MAX:
             self._drop("open: too many exchanges")
             return False
         if not self._open_limit.take(now):

@@ -34,7 +34,7 @@ class PeerRole(Enum):
     """How a peer relates to this member, which determines the frames that are accepted from it."""
 
     MEMBER = "member"
-    GUEST = "guest"
+    JOINER = "guest"
     """The peer is a joiner that holds one of the cluster's open invites. Only JOIN frames are accepted from it."""
     CONTACT = "contact"
     """The peer is the member through which this process is joining the cluster."""
@@ -64,7 +64,7 @@ class NetContext:
     secrets: tuple[Secrets, ...]
     """The cluster's shared secrets: at most 4 versions, newest first."""
     codec: Codec
-    guest_kinds: frozenset[type]
+    join_kinds: frozenset[type]
     transmit: Callable[[bytes, Address], None]
     entropy: Callable[[int], bytes]
     timings: NetTimings
@@ -75,7 +75,7 @@ class NetContext:
     on_new_address: Callable[[float], None]
     """Called when a peer reports a public address for this member that was not known before."""
     generation: Generation = NO_GENERATION
-    note_key: Callable[[int, bytes], None] | None = None
+    log_key: Callable[[int, bytes], None] | None = None
     """Writes a key to the key log. It is called with (receiver index, key) for each direction of a new channel."""
     copy_detector: CopyDetector = field(init=False)
     relayer: Relayer = field(init=False)
@@ -101,7 +101,7 @@ class NetContext:
     budget: Budget = field(default_factory=Budget)
     unfinished: UnfinishedSnapshots = field(default_factory=UnfinishedSnapshots)
     inbox: list[tuple[MemberId, object]] = field(default_factory=list)
-    guest_inbox: list[tuple[MemberId, object]] = field(default_factory=list)
+    join_inbox: list[tuple[MemberId, object]] = field(default_factory=list)
     snapshot_inbox: list[tuple[MemberId, object, object]] = field(default_factory=list)
     snapshots_done: list[tuple[MemberId, bool]] = field(default_factory=list)
     restarted: list[MemberId] = field(default_factory=list)
@@ -129,11 +129,11 @@ class NetContext:
         public = [address for address in seen if address not in self.addresses]
         return (*public[:OBSERVED_ADVERTISED_MAX], *self.addresses)[:ADDRESSES_MAX]
 
-    def note_keys(self, *, ours: int, receive: bytes, theirs: int, send: bytes) -> None:
+    def log_keys(self, *, ours: int, receive: bytes, theirs: int, send: bytes) -> None:
         """Write the keys of a new channel to the key log, if there is one."""
-        if self.note_key is not None:
-            self.note_key(ours, receive)
-            self.note_key(theirs, send)
+        if self.log_key is not None:
+            self.log_key(ours, receive)
+            self.log_key(theirs, send)
 
     def new_index(self) -> int:
         """Return an unused, random 32-bit receiver index, the number that identifies a channel in datagrams."""

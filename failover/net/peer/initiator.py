@@ -311,7 +311,7 @@ class HandshakeInitiator:
             generation=payload.generation,
             address=source,
         )
-        context.note_keys(
+        context.log_keys(
             ours=local_index, receive=keys.responder_sends, theirs=sender_index, send=keys.initiator_sends
         )
         # A RESPONSE validates its source address only if the initiation was sent to that address alone. If it was

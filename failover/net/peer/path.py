@@ -18,11 +18,11 @@ INFINITE = float("inf")
 class Path:
     """The state of one route to a peer, which is either a direct address or a relay."""
 
-    __slots__ = ("address", "heard_at", "received", "round_trip", "sent", "validated_at")
+    __slots__ = ("address", "received", "received_at", "round_trip", "sent", "validated_at")
 
-    def __init__(self, place: AnyAddress) -> None:
-        self.address = place
-        self.heard_at = -INFINITE
+    def __init__(self, address: AnyAddress) -> None:
+        self.address = address
+        self.received_at = -INFINITE
         self.validated_at = -INFINITE
         """When the path was last validated, by a PONG or a handshake reply from its address."""
         self.round_trip = RoundTripTime()

@@ -134,7 +134,7 @@ class Paths:
         """
         self._pings: dict[int, tuple[float, AnyAddress]] = {}
         """The send time and the destination of each unanswered PING, by token."""
-        self._pinged_at = self._active_heard_at = self._assured_until = -INFINITE
+        self._pinged_at = self._active_received_at = self._assured_until = -INFINITE
         self._unanswered_since = self._suspect_at = INFINITE
         self._reply_time = RoundTripTime()
         """An estimate of how long the peer usually takes to reply on the active path.
@@ -205,7 +205,7 @@ class Paths:
             self._context.counters["send: to an address that has not answered"] += 1
             targets.clear()
         other = self._best_other(now, may_be_relayed=may_be_relayed)
-        works = other is not None and other.heard_at > min(self._unanswered_since, self._doubted_since)
+        works = other is not None and other.received_at > min(self._unanswered_since, self._doubted_since)
         if other is not None and (works or is_critical) and other.try_charge(len(datagram), now):
             targets.append(other.address)
         if is_critical and not works and may_be_relayed:
@@ -253,7 +253,7 @@ class Paths:
     def on_datagram(self, source: AnyAddress, size: int, now: float) -> None:
         """Record that an authenticated datagram of `size` bytes arrived from `source`."""
         if source == self.active:
-            self._active_heard_at = now
+            self._active_received_at = now
             if self._unvalidated is not None:
                 self._revalidate(self._unvalidated, size, now)
             if self._unanswered_since != INFINITE:
@@ -263,7 +263,7 @@ class Paths:
                     self._suspect_at = INFINITE
             return
         path = self._touch(source)
-        path.heard_at = now
+        path.received_at = now
         path.received += size
         self._doubt(now)
         if path.is_valid(now):
@@ -312,7 +312,7 @@ class Paths:
             self._context.counters["pong: from elsewhere"] += 1
             return None
         path = self._touch(address)
-        path.heard_at = path.validated_at = now
+        path.received_at = path.validated_at = now
         path.sent = 0
         path.round_trip.sample(now - sent_at)
         if address == self.active:
@@ -352,7 +352,7 @@ class Paths:
         """
         path = self._touch(source)
         path.received += size
-        path.heard_at = now
+        path.received_at = now
         if is_proved:
             path.validated_at = now
         if is_new_process:
@@ -399,7 +399,7 @@ class Paths:
         That is the case if, for `path_silence_s`, nothing has arrived on it, or the peer has been using other
         paths and no PONG has confirmed this one.
         """
-        since = min(self._active_heard_at, self._doubted_since)
+        since = min(self._active_received_at, self._doubted_since)
         return now - since >= self._context.timings.path_silence_s
 
     def _activate(self, path: Path, now: float) -> None:
@@ -408,7 +408,7 @@ class Paths:
             self.active = path.address
             self._reply_time = RoundTripTime()
             self._on_switch()
-        self._active_heard_at = now
+        self._active_received_at = now
         self._unvalidated = None if path.is_relayed or path.was_validated else path
         self._unanswered_since = self._doubted_since = self._suspect_at = INFINITE
         self._assured_until = -INFINITE

@@ -36,7 +36,7 @@ The limit is needed because each report makes all other peers probe the reported
 INFINITE = float("inf")
 
 # Looking up an enum member through its class is slow in Python 3.11, and these are needed for every datagram.
-_MEMBER, _GUEST = PeerRole.MEMBER, PeerRole.GUEST
+_MEMBER, _JOINER = PeerRole.MEMBER, PeerRole.JOINER
 _ONCE_PER_DATAGRAM = (frames.Ping, frames.Relay)
 _BATCH_FRAMES = frozenset({frames.Open, frames.Chunk, frames.Ack})
 
@@ -61,7 +61,7 @@ class Peer:
         """When the peer last asked to join. A joiner that stops asking is dropped."""
         self.invites: set[bytes] = set()
         """The IDs of the invites for which the peer, a joiner, has proved that it knows the secret."""
-        self.last_heard: float | None = None
+        self.last_received_at: float | None = None
         self.deadline = INFINITE
         """The time at which `tick` must next be called.
 
@@ -145,7 +145,7 @@ class Peer:
 
         Nothing is scheduled if the peer is a joiner, because joiners reconnect by themselves.
         """
-        if self._unanswered_since == INFINITE and self.role is not _GUEST:
+        if self._unanswered_since == INFINITE and self.role is not _JOINER:
             self._unanswered_since = now
             self._probe_at = now + self._probe_every_s
             self._wake_at(self._probe_at)
@@ -195,7 +195,7 @@ class Peer:
         self.initiator.wanted_at = now
         if not self.emit(frames.join(encoded), now):
             self._enqueue(encoded)
-            if self.role is not PeerRole.GUEST:
+            if self.role is not PeerRole.JOINER:
                 self.initiator.start(now)
 
     def send_unreliable(self, frame: bytes, now: float) -> bool:
@@ -248,7 +248,7 @@ class Peer:
         except MalformedBytes as error:
             self.context.counters[str(error)] += 1
             return
-        self.last_heard = now
+        self.last_received_at = now
         self._unanswered_since = self._probe_at = INFINITE
         self._probe_every_s = self.context.timings.probe_s
         if channel.confirmed:
@@ -364,12 +364,12 @@ class Peer:
         except MalformedBytes as error:
             self._report_unreadable("guest: malformed", error)
             return
-        if type(message) not in context.guest_kinds or len(context.guest_inbox) >= INBOX_MAX:
+        if type(message) not in context.join_kinds or len(context.join_inbox) >= INBOX_MAX:
             context.counters["guest: message not allowed"] += 1
             return
         self.asked_at = now
         message_log.received(self.member, message)
-        context.guest_inbox.append((self.member, message))
+        context.join_inbox.append((self.member, message))
 
     def _open_sink(self, header: bytes, size: int) -> tuple[object, SnapshotSink] | None:
         """Return a snapshot's decoded header and the object that will store its chunks, or None to refuse it."""
@@ -384,7 +384,7 @@ class Peer:
     def _report_unreadable(self, reason: str, detail: object) -> None:
         """Count and log input that is authentic but cannot be parsed."""
         self.context.counters[reason] += 1
-        self.context.unreadable_log.warn(self.member, self.last_heard or 0.0, f"{reason}: {detail}")
+        self.context.unreadable_log.warn(self.member, self.last_received_at or 0.0, f"{reason}: {detail}")
 
     # Paths.
 
@@ -435,7 +435,7 @@ class Peer:
         """Apply an authentic RESPONSE, or return False if it comes from an outdated process of the peer."""
         if payload.incarnation < self.replay_filter.incarnation or self.detect_rollback(payload):
             return False
-        self._record_run(payload.run)
+        self._record_incarnation(payload.run)
         if not isinstance(source, RelayedAddress):
             self._record_observed(payload.observed, now)
         return True
@@ -443,15 +443,15 @@ class Peer:
     def _accept_claims(self, claims: InitiationPayload) -> None:
         """Accept the peer's self-description from the handshake, once it has proved that it has the keys."""
         self.invites.add(claims.invite_id)
-        self._record_run(claims.run, claims.attempt)
+        self._record_incarnation(claims.run, claims.attempt)
         self.name = claims.name
         if self.role is PeerRole.MEMBER:
             self.addresses.claimed = claims.addresses
 
-    def _record_run(self, run: SealedIncarnation, attempt: int = 0) -> None:
-        self.replay_filter.record_authenticated(run, attempt)
+    def _record_incarnation(self, sealed: SealedIncarnation, attempt: int = 0) -> None:
+        self.replay_filter.record_authenticated(sealed, attempt)
         if self.role is PeerRole.MEMBER:
-            self.context.copy_detector.record_incarnation(self.member, run)
+            self.context.copy_detector.record_incarnation(self.member, sealed)
 
     def add_provisional(self, channel: Channel) -> None:
         """Add the channel from a handshake that the peer started.
@@ -475,7 +475,7 @@ class Peer:
         if self.is_foreign or is_new_process:
             self._reset_transfers()
         self.paths.on_handshake(source, now, size=size, is_new_process=is_new_process, is_proved=is_proved)
-        self.last_heard = now
+        self.last_received_at = now
         self._unanswered_since = self._probe_at = INFINITE
         self.initiator.cancel()
         self._keepalive_at = self._next_keepalive(now)
@@ -548,7 +548,7 @@ class Peer:
     @property
     def idle_at(self) -> float:
         """When the peer times out unless it asks to join again, or infinity if the peer is not a joiner."""
-        return self.asked_at + self.context.timings.guest_idle_s if self.role is PeerRole.GUEST else INFINITE
+        return self.asked_at + self.context.timings.guest_idle_s if self.role is PeerRole.JOINER else INFINITE
 
     def _handshake_due(self) -> float:
         """Return when to start a new handshake, because the peer is unresponsive or the keys are due to change.
@@ -556,7 +556,7 @@ class Peer:
         Return infinity if the peer is a joiner or a removed member, because those start their handshakes
         themselves.
         """
-        if self.role in (PeerRole.GUEST, PeerRole.DEPARTED) or self.initiator.is_running:
+        if self.role in (PeerRole.JOINER, PeerRole.DEPARTED) or self.initiator.is_running:
             return INFINITE
         return min(self._unanswered_since + self.context.timings.silence_s, self.channels.rekey_at())
 

@@ -24,23 +24,23 @@ TEXT_SIZE_MAX = 120
 class RateLimitedLog:
     """Limits warnings about unreadable data to one per minute per peer, and counts the suppressed ones."""
 
-    __slots__ = ("_noted",)
+    __slots__ = ("_peers",)
 
     def __init__(self) -> None:
-        self._noted: dict[MemberId, tuple[float, int]] = {}
+        self._peers: dict[MemberId, tuple[float, int]] = {}
         """For each peer, when its next warning may be logged, and how many were suppressed since the last one."""
 
     def warn(self, peer: MemberId, now: float, what: str) -> None:
         """Warn that `peer` sent unreadable data, unless a warning about it was logged within the last minute."""
-        due_at, left_out = self._noted.pop(peer, (now, 0))
+        due_at, left_out = self._peers.pop(peer, (now, 0))
         if now < due_at:
-            self._noted[peer] = due_at, left_out + 1
+            self._peers[peer] = due_at, left_out + 1
             return
-        if len(self._noted) >= PEERS_MAX:
-            self._noted = {each: noted for each, noted in self._noted.items() if now < noted[0]}
-            if len(self._noted) >= PEERS_MAX:
+        if len(self._peers) >= PEERS_MAX:
+            self._peers = {each: noted for each, noted in self._peers.items() if now < noted[0]}
+            if len(self._peers) >= PEERS_MAX:
                 return
-        self._noted[peer] = now + LOG_INTERVAL_S, 0
+        self._peers[peer] = now + LOG_INTERVAL_S, 0
         since = f" ({left_out} similar warnings suppressed)" if left_out else ""
         # `what` may contain text from the peer, so truncate it and restrict it to printable ASCII.
         shown = what.encode("ascii", "backslashreplace").decode()[:TEXT_SIZE_MAX]

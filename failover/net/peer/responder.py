@@ -27,7 +27,7 @@ from failover.net.addresses import Address, AnyAddress, RelayedAddress, has_wron
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.cookies import CookieMaker
-from failover.net.crypto.copy_detection import NO_RUN, SealedIncarnation
+from failover.net.crypto.copy_detection import NO_INCARNATION, SealedIncarnation
 from failover.net.crypto.handshake_limits import HandshakeLimits, LoadDetector, network_of
 from failover.net.datagram import VERSION
 from failover.net.peer.context import NetContext, PeerRole
@@ -35,7 +35,7 @@ from failover.net.peer.peer import Peer
 from failover.net.secrets import Secrets
 
 PROVISIONAL_TOTAL_MAX = 64
-GUESTS_MAX = 16
+JOINERS_MAX = 16
 SEEN_MAX = 1024
 """How many handshake initiations are remembered by their MAC, so that rejecting a replay costs only a lookup."""
 
@@ -59,7 +59,7 @@ class HandshakeResponder:
     def __init__(self, context: NetContext, members: Mapping[MemberId, Peer]) -> None:
         self._context = context
         self._members = members
-        self.guests: dict[MemberId, Peer] = {}
+        self.joiners: dict[MemberId, Peer] = {}
         self._admitted: set[MemberId] = set()
         """The joiners that have been admitted as members.
 
@@ -154,10 +154,10 @@ class HandshakeResponder:
             return True  # the relay is a member, and has its own per-source limit
         network = network_of(source)
         return any(
-            network_of(place) == network
+            network_of(address) == network
             for peer in self._members.values()
-            for place in (peer.paths.active, *peer.addresses.known, *peer.addresses.claimed)
-            if isinstance(place, Address)
+            for address in (peer.paths.active, *peer.addresses.known, *peer.addresses.claimed)
+            if isinstance(address, Address)
         )
 
     def _read(
@@ -176,9 +176,9 @@ class HandshakeResponder:
             return "no common version"
         if not noise.is_canonical(responder.initiator_static):
             return "static key in a second spelling"
-        is_guest = payload.invite_id != handshake.NO_INVITE
+        is_joiner = payload.invite_id != handshake.NO_INVITE
         if isinstance(source, RelayedAddress) and (
-            is_guest or has_wrong_relay_sender(source, MemberId(responder.initiator_static))
+            is_joiner or has_wrong_relay_sender(source, MemberId(responder.initiator_static))
         ):
             return "relayed for who is no member"
         found = self._admit(MemberId(responder.initiator_static), payload, source, now)
@@ -224,17 +224,17 @@ class HandshakeResponder:
         secret = self.invites.get(payload.invite_id)
         if secret is None or static == self._context.member:
             return "invite not open"
-        guest = self.guests.get(static)
-        if guest is None and not self._make_room():
+        joiner = self.joiners.get(static)
+        if joiner is None and not self._make_room():
             return "too many guests"
-        if guest is None:
-            guest = self.guests[static] = Peer(self._context, static, PeerRole.GUEST, ())
-            guest.asked_at = now
-        return guest, secret
+        if joiner is None:
+            joiner = self.joiners[static] = Peer(self._context, static, PeerRole.JOINER, ())
+            joiner.asked_at = now
+        return joiner, secret
 
-    def note_members(self, members: Collection[MemberId]) -> None:
+    def record_members(self, members: Collection[MemberId]) -> None:
         """Record which joiners have become members, given the current membership."""
-        self._admitted = {guest for guest in self.guests if guest in self._admitted or guest in members}
+        self._admitted = {joiner for joiner in self.joiners if joiner in self._admitted or joiner in members}
 
     def _make_room(self) -> bool:
         """Return whether there is room for another joiner.
@@ -242,20 +242,22 @@ class HandshakeResponder:
         If the table is full, this tries to evict a joiner that has become a member or has not completed its
         handshake.
         """
-        if len(self.guests) < GUESTS_MAX:
+        if len(self.joiners) < JOINERS_MAX:
             return True
-        over = (key for key, guest in self.guests.items() if key in self._admitted or not guest.channels.confirmed)
+        over = (
+            key for key, joiner in self.joiners.items() if key in self._admitted or not joiner.channels.confirmed
+        )
         idle = next(over, None)
         if idle is None:
             return False
-        self.guests.pop(idle).close()
+        self.joiners.pop(idle).close()
         return True
 
     def _respond(self, peer: Peer, initiation: _Initiation, now: float) -> None:
         """Send a RESPONSE, and create a channel that stays provisional until the initiator sends valid DATA."""
         context = self._context
         local_index = context.new_index()
-        keys = self._send_response(peer, initiation, local_index, NO_RUN, now)
+        keys = self._send_response(peer, initiation, local_index, NO_INCARNATION, now)
         channel = Channel(
             send_key=keys.responder_sends,
             receive_key=keys.initiator_sends,
@@ -269,7 +271,7 @@ class HandshakeResponder:
             address=initiation.source,
             claims=initiation.claims,
         )
-        context.note_keys(
+        context.log_keys(
             ours=local_index, receive=keys.initiator_sends, theirs=initiation.index, send=keys.responder_sends
         )
         peer.add_provisional(channel)
@@ -310,8 +312,8 @@ class HandshakeResponder:
 
     def tick(self, now: float) -> None:
         """Run the timers of all joiners, and drop those that have no channel or have stopped asking to join."""
-        for key, guest in list(self.guests.items()):
-            guest.tick(now)
-            if guest.channels.is_empty or now >= guest.idle_at:
-                del self.guests[key]
-                guest.close()
+        for key, joiner in list(self.joiners.items()):
+            joiner.tick(now)
+            if joiner.channels.is_empty or now >= joiner.idle_at:
+                del self.joiners[key]
+                joiner.close()

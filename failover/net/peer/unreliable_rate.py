@@ -38,12 +38,12 @@ def bucket_of(bytes_per_s: float) -> TokenBucket:
 class UnreliableRate:
     """Rate limits the outgoing unreliable messages of one member, and holds the callback for incoming ones."""
 
-    __slots__ = ("_all", "_buckets", "_counters", "_peer_rate", "_turn", "received")
+    __slots__ = ("_all", "_buckets", "_counters", "_peer_rate", "_rotation", "received")
 
     def __init__(self, counters: Counter[str]) -> None:
         self._counters = counters
         self._buckets: dict[MemberId, TokenBucket] = {}
-        self._turn = 0
+        self._rotation = 0
         self.received: Received = lambda member, item: None
         """Called with the sender and the frame as soon as an unreliable message arrives from a member."""
         self.limit(0, 0)
@@ -67,7 +67,7 @@ class UnreliableRate:
         """
         size = frame_size + OVERHEAD_SIZE
         # Rotate the order, so that the shared limit does not always starve the same members.
-        self._turn = turn = (self._turn + 1) % len(members) if members else 0
+        self._rotation = turn = (self._rotation + 1) % len(members) if members else 0
         for member in (*members[turn:], *members[:turn]):
             bucket = self._buckets.get(member)
             if bucket is None:

@@ -73,7 +73,7 @@ class Receiver:
         self._finished: dict[int, int] = {}
         """The chunk count of each recently finished transfer, by transfer number, or 0 if the transfer failed."""
         self._highest = 0
-        self._heard_at = -INFINITE
+        self._received_at = -INFINITE
         self._timeout_at = INFINITE
         """A lower bound on the earliest transfer timeout. It is recomputed when it expires."""
         self._ack_at = INFINITE
@@ -158,7 +158,7 @@ class Receiver:
         if number >= arriving.count or len(frame.data) != chunk_size_at(number, arriving.size):
             self._counters["transfer: odd chunk"] += 1
             return
-        self._heard_at = now
+        self._received_at = now
         if arriving.has(number):
             self._counters["transfer: chunk twice"] += 1
             if arriving.is_complete:
@@ -219,7 +219,7 @@ class Receiver:
             self._fail(arriving, "transfer: sink failed", now)
             return
         if outcome is None:
-            self._heard_at = now  # the delay is on this side, so do not time the sender out
+            self._received_at = now  # the delay is on this side, so do not time the sender out
             self._acknowledge_by(arriving, now + VERIFY_POLL_INTERVAL_S)
         elif outcome is False:
             self._fail(arriving, "transfer: wrong digest", now)
@@ -272,7 +272,7 @@ class Receiver:
         congestion window, so one transfer may be waiting behind another.
         """
         silence_s = SNAPSHOT_TIMEOUT_S if isinstance(arriving, IncomingSnapshot) else BATCH_TIMEOUT_S
-        return max(arriving.started_at, self._heard_at) + silence_s
+        return max(arriving.started_at, self._received_at) + silence_s
 
     def _answer_finished(self, transfer: int, now: float) -> None:
         count = self._finished.get(transfer)
@@ -300,7 +300,7 @@ class Receiver:
             if arriving.is_verifying or not (arriving.below or arriving.has_gaps):
                 arriving.sink.abort()
             else:
-                self._unfinished.put(arriving.keep(max(arriving.started_at, self._heard_at) + KEPT_S))
+                self._unfinished.put(arriving.keep(max(arriving.started_at, self._received_at) + KEPT_S))
         self._forget(arriving, 0)
 
     def _forget(self, arriving: IncomingBatch | IncomingSnapshot, count: int) -> None:

@@ -166,7 +166,7 @@ class Sender:
         self._rto_at = INFINITE
         self._pace_at = INFINITE
         self._timeouts = 0
-        self._heard_at = -INFINITE
+        self._received_at = -INFINITE
 
     @property
     def round_trip(self) -> RoundTripTime:
@@ -220,7 +220,7 @@ class Sender:
         if not outgoing.apply_accept(frame.below, frame.bitmap):
             self._counters["transfer: impossible ACCEPT"] += 1
             return
-        self._heard_at = now
+        self._received_at = now
         self.send_more(now)
 
     def on_end(self, frame: frames.End) -> None:
@@ -238,7 +238,7 @@ class Sender:
         if frame.below < outgoing.below or _ack_end(frame.below, frame.bitmap) > outgoing.next_new:
             self._counters["transfer: impossible or late ACK"] += 1
             return
-        self._heard_at = now
+        self._received_at = now
         self._timeouts = 0
         outgoing.acknowledged = True
         arrived = outgoing.apply_ack(frame.below, frame.bitmap)
@@ -353,7 +353,7 @@ class Sender:
             if now >= self._expires_at(outgoing):
                 self._counters["transfer: receiver silent"] += 1
                 self._give_up(outgoing, now)
-                if now - self._heard_at >= BATCH_TIMEOUT_S:
+                if now - self._received_at >= BATCH_TIMEOUT_S:
                     # Drop the queued messages too. They are stale, and letting each one time out would take
                     # another half minute. Raft resends them.
                     self._counters["transfer: receiver silent"] += len(self._waiting)
@@ -395,7 +395,7 @@ class Sender:
         Once a transfer is accepted, an ACK for any transfer to this peer postpones the timeout, because all of
         them share one congestion window.
         """
-        heard_at = max(outgoing.started_at, self._heard_at) if outgoing.accepted else outgoing.started_at
+        heard_at = max(outgoing.started_at, self._received_at) if outgoing.accepted else outgoing.started_at
         return heard_at + (SNAPSHOT_TIMEOUT_S if outgoing.is_snapshot else BATCH_TIMEOUT_S)
 
     def _give_up(self, outgoing: Outgoing, now: float) -> None:

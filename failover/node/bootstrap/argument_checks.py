@@ -163,14 +163,14 @@ def find_defects(machine: StateMachine) -> Iterator[str]:
     except Exception as error:
         yield f"digest() raises {type(error).__name__}: {error}; members will stop when they compare states"
     try:
-        pieces = iter(machine.snapshot())
-        piece = next(pieces, b"")
-        if not isinstance(piece, bytes | bytearray | memoryview):
+        chunks = iter(machine.snapshot())
+        chunk = next(chunks, b"")
+        if not isinstance(chunk, bytes | bytearray | memoryview):
             yield (
-                f"snapshot() must yield bytes, got {_describe(piece)}; members will stop when the log is compacted"
+                f"snapshot() must yield bytes, got {_describe(chunk)}; members will stop when the log is compacted"
             )
-        if inspect.isgenerator(pieces):
-            pieces.close()
+        if inspect.isgenerator(chunks):
+            chunks.close()
     except Exception as error:
         yield f"snapshot() raises {type(error).__name__}: {error}; members will stop when the log is compacted"
 

@@ -123,25 +123,30 @@ class BootstrapChannel:
                 continue
             yield message, source
 
-    def warn_once(self, what: object, words: str) -> None:
+    def warn_once(self, warning_id: object, message: str) -> None:
         """Log a warning about mismatched configuration, unless one was already logged for `warning_id`."""
-        if what not in self._warned and len(self._warned) < 1000:
-            self._warned.add(what)
-            log.warning("%s; all machines need the same addresses and secret", words)
+        if warning_id not in self._warned and len(self._warned) < 1000:
+            self._warned.add(warning_id)
+            log.warning("%s; all machines need the same addresses and secret", message)
 
 
 class GroupBootstrap:
     """Bootstraps a computer that is not in a cluster yet: creates one with its group, or obtains a ticket."""
 
     def __init__(
-        self, line: BootstrapChannel, storage: Storage, name: str, addresses: tuple[str, ...], versions: Versions
+        self,
+        channel: BootstrapChannel,
+        storage: Storage,
+        name: str,
+        addresses: tuple[str, ...],
+        versions: Versions,
     ) -> None:
-        self._channel, self._storage = line, storage
-        self._clock, self._entropy = line.surroundings.clock, line.surroundings.entropy
+        self._channel, self._storage = channel, storage
+        self._clock, self._entropy = channel.surroundings.clock, channel.surroundings.entropy
         self._private_key = self._entropy(32)
         me = MemberId(public_key(self._private_key))
         self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).sanitized()
-        self._start = CreatorElection(me, line.group.machines, self._clock())
+        self._start = CreatorElection(me, channel.group.machines, self._clock())
         self._source_addresses: dict[MemberId, str] = {}
         """The source address of each computer's `Hello`, which is an address at which the other computers can
         reach that computer. The local computer is included, because it also receives its own `Hello`.
@@ -210,11 +215,11 @@ class GroupBootstrap:
             self._log_at = now + LOG_INTERVAL_S
             has_cluster = now < self._may_create_at
             why = "the cluster exists but has no host" if has_cluster else "a majority must be reachable"
-            here = 1 + len(self._start.mutual_peers(now))
-            if here > group.machines:
+            reachable = 1 + len(self._start.mutual_peers(now))
+            if reachable > group.machines:
                 why = "there are more machines than the cluster file specifies"
             log.warning(
-                "%d of the group's %d machines are reachable; waiting because %s", here, group.machines, why
+                "%d of the group's %d machines are reachable; waiting because %s", reachable, group.machines, why
             )
 
     def _draft_cluster(self, founders: list[Hello]) -> StaticBootstrap:
@@ -243,8 +248,10 @@ class GroupBootstrap:
         return founding
 
     def _reachable(self, info: MemberInfo) -> tuple[str, ...]:
-        heard = self._source_addresses.get(info.member)
-        return tuple(dict.fromkeys((*((heard,) if heard else ()), *info.addresses)))[:ADDRESSES_MAX]
+        source_address = self._source_addresses.get(info.member)
+        return tuple(dict.fromkeys((*((source_address,) if source_address else ()), *info.addresses)))[
+            :ADDRESSES_MAX
+        ]
 
     def _create(self, founding: StaticBootstrap, promise_ceiling_s: float) -> None:
         self._storage.set_note(NOTE_FOUNDING, BOOTSTRAP_CODEC.encode(ClusterCreated(founding)))

@@ -56,29 +56,29 @@ class CreatorElection:
 
     def recent_senders(self, now: float) -> tuple[MemberId, ...]:
         """Return the ids of the computers whose `Hello` arrived recently, at most as many as the group has."""
-        heard = [member for member, heard in self._hellos.items() if now - heard.at <= REACHABLE_S]
-        return tuple(sorted(heard)[-self._machines :])
+        received = [member for member, received in self._hellos.items() if now - received.at <= REACHABLE_S]
+        return tuple(sorted(received)[-self._machines :])
 
     def mutual_peers(self, now: float) -> list[Hello]:
         """Return the latest `Hello` of each computer that is reachable in both directions."""
-        heard = [self._hellos[member].hello for member in self.recent_senders(now)]
-        return [hello for hello in heard if self._me in hello.hears]
+        hellos = [self._hellos[member].hello for member in self.recent_senders(now)]
+        return [hello for hello in hellos if self._me in hello.hears]
 
     def founders(self, now: float) -> list[Hello] | None:
         """Update the candidate that this computer supports, and check whether this computer has won.
 
         Returns the `Hello` of each supporter if this computer should create the cluster now, and None otherwise.
         """
-        here = {hello.member: hello for hello in self.mutual_peers(now)}
-        self._choose(here, now)
+        peers = {hello.member: hello for hello in self.mutual_peers(now)}
+        self._choose(peers, now)
         supporters = [
-            heard.hello
-            for heard in self._hellos.values()
-            if heard.hello.supports == self._me and now - heard.at <= SUPPORT_VALID_S
+            received.hello
+            for received in self._hellos.values()
+            if received.hello.supports == self._me and now - received.at <= SUPPORT_VALID_S
         ]
         # With more computers than the configured group size, two disjoint sets of them could each count as a
         # majority.
-        is_too_many = len(here) + 1 > self._machines
+        is_too_many = len(peers) + 1 > self._machines
         if is_too_many or self.supports != self._me or 2 * (len(supporters) + 1) <= self._machines:
             self._majority_since = None
             return None
@@ -87,12 +87,12 @@ class CreatorElection:
         is_complete = len(supporters) + 1 >= self._machines
         return supporters if is_complete or now - self._majority_since >= WAIT_FOR_ALL_S else None
 
-    def _choose(self, here: dict[MemberId, Hello], now: float) -> None:
+    def _choose(self, peers: dict[MemberId, Hello], now: float) -> None:
         chosen = self.supports
         if chosen:
-            yields = chosen != self._me and here.get(MemberId(chosen)) is None
-            yields |= chosen in here and here[MemberId(chosen)].supports not in (b"", chosen)
-            if yields or min([self._me, *here]) < chosen:
+            yields = chosen != self._me and peers.get(MemberId(chosen)) is None
+            yields |= chosen in peers and peers[MemberId(chosen)].supports not in (b"", chosen)
+            if yields or min([self._me, *peers]) < chosen:
                 self.supports, self._free_at = b"", now + LISTEN_S
         elif now >= self._free_at:
-            self.supports = min([self._me, *here])
+            self.supports = min([self._me, *peers])

@@ -92,16 +92,16 @@ class JoinClient:
         self.peers.set_secrets((joiner_secrets(ticket),))
         self.request = replace(self.request, invite=ticket.invite_id)
         try:
-            told = await self.ask(ticket.contacts, (ticket.invite_id, ticket.invite_secret))
+            accepted = await self.ask(ticket.contacts, (ticket.invite_id, ticket.invite_secret))
         except Unreachable as error:
             if known is None:
                 raise
             log.warning("cannot use the ticket (%s); resuming with the stored addresses and secrets", error)
-            told = known
-        if known is not None and told is not known:
-            told = replace(told, secrets=(*told.secrets, *known.secrets)[:SECRETS_MAX])
-        self.peers.set_secrets(told.secrets)
-        return told
+            accepted = known
+        if known is not None and accepted is not known:
+            accepted = replace(accepted, secrets=(*accepted.secrets, *known.secrets)[:SECRETS_MAX])
+        self.peers.set_secrets(accepted.secrets)
+        return accepted
 
     async def ask(self, contacts: Sequence[Contact], invite: tuple[bytes, bytes] | None) -> JoinAccepted:
         """Send the join request to all contacts, and retransmit it until one of them returns a decision.
@@ -116,11 +116,11 @@ class JoinClient:
             Unreachable: no contact responded, or no decision arrived in time.
         """
         for contact in contacts:
-            self.peers.connect_as_guest(contact.member, contact.addresses, invite, self._clock())
+            self.peers.connect_as_joiner(contact.member, contact.addresses, invite, self._clock())
         try:
             answer = await self._wait_for_decision(contacts)
         finally:
-            self.peers.disconnect_as_guest()
+            self.peers.disconnect_as_joiner()
         if isinstance(answer, JoinRefused):
             raise NotAdmitted(f"the cluster did not admit this member: {displayed_reason(answer.reason)}")
         return answer
@@ -128,50 +128,50 @@ class JoinClient:
     async def _wait_for_decision(self, contacts: Sequence[Contact]) -> JoinAccepted | JoinRefused:
         peers, clock, transport = self.peers, self._clock, self.transport.transport
         began = ask_at = clock()
-        heard = _JoinProgress(began, began)
+        progress = _JoinProgress(began, began)
         asked: list[Contact] = []
-        while heard.answer is None:
+        while progress.answer is None:
             connected = [contact for contact in contacts if peers.is_connected(contact.member)]
             if clock() >= ask_at or any(contact not in asked for contact in connected):
                 for contact in connected:
-                    peers.send_as_guest(contact.member, self.request, clock())
+                    peers.send_as_joiner(contact.member, self.request, clock())
                 asked, ask_at = connected, clock() + RETRY_DELAY_S
             if connected:
-                heard.connected_at = clock()
+                progress.connected_at = clock()
             if peers.copy_detector.later is not None:
                 raise storage_copied_error()
-            _check_timeouts(heard, contacts, self.transport.real, began, clock())
+            _check_timeouts(progress, contacts, self.transport.real, began, clock())
             with trio.move_on_after(max(WAIT_S_MIN, min(ask_at, peers.deadline) - clock())):
                 await transport.wait_readable()
             while (datagram := transport.receive_nowait()) is not None:
                 peers.datagram_received(datagram[0], datagram[1], clock())
             if clock() >= peers.deadline:
                 peers.tick(clock())
-            self._handle_responses(heard)
-        return heard.answer
+            self._handle_responses(progress)
+        return progress.answer
 
-    def _handle_responses(self, heard: _JoinProgress) -> None:
-        for _, message in self.peers.guest_inbox:
+    def _handle_responses(self, progress: _JoinProgress) -> None:
+        for _, message in self.peers.join_inbox:
             if isinstance(message, JoinRefused) or (isinstance(message, JoinAccepted) and message.secrets):
-                heard.answer = message
+                progress.answer = message
             elif isinstance(message, JoinPending):
-                heard.pending_at = self._clock()
-                if not heard.is_pending:
-                    heard.is_pending = True
+                progress.pending_at = self._clock()
+                if not progress.is_pending:
+                    progress.is_pending = True
                     log.info(
                         "waiting for approval to join; this member's fingerprint is %s",
                         fingerprint(self.peers.member),
                     )
-        self.peers.guest_inbox.clear()
+        self.peers.join_inbox.clear()
 
 
 def _check_timeouts(
-    heard: _JoinProgress, contacts: Sequence[Contact], transport: Transport, began: float, now: float
+    progress: _JoinProgress, contacts: Sequence[Contact], transport: Transport, began: float, now: float
 ) -> None:
     """Raise Unreachable if the timeout for connecting, for admission or for manual approval has expired."""
-    if now - heard.connected_at > UNREACHABLE_AFTER_S:
+    if now - progress.connected_at > UNREACHABLE_AFTER_S:
         _raise_unreachable(contacts, transport)
-    if now - heard.pending_at > ADMITTED_WITHIN_S:
+    if now - progress.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
             f"the cluster responded, but did not admit this member within {ADMITTED_WITHIN_S:g} s; of its "
             "members, too few are connected to elect a host, so try again when more are online"

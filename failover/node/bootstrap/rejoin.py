@@ -89,7 +89,7 @@ def stored_rejoin(storage: Storage) -> Rejoin | None:
 
 
 async def rejoin(
-    newcomer: JoinClient, plan: Rejoin, storage: Storage, known: JoinAccepted
+    join_client: JoinClient, plan: Rejoin, storage: Storage, known: JoinAccepted
 ) -> tuple[JoinAccepted, Rejoined] | None:
     """Ask to join the generation (branch of the cluster's history) in `plan`, then discard the local log.
 
@@ -109,29 +109,29 @@ async def rejoin(
     if not contacts:
         return None
     try:
-        told = await newcomer.ask(contacts, None)
+        accepted = await join_client.ask(contacts, None)
     except Unreachable as error:
         log.warning(
             "cannot rejoin generation %s (%s); resuming the current generation", plan.generation.hex()[:6], error
         )
         return None
-    if told.generation != plan.generation:
+    if accepted.generation != plan.generation:
         log.warning(
             "cannot rejoin generation %s, because its members have moved to another generation; resuming "
             "the current generation",
             plan.generation.hex()[:6],
         )
         return None
-    versions.check(newcomer.request.versions, told.version, told.level)
-    kept, place = save_unshared_commands(storage, plan)
-    by_version = {each.version: each for each in (*known.secrets, *told.secrets)}
+    versions.check(join_client.request.versions, accepted.version, accepted.level)
+    saved_count, saved_path = save_unshared_commands(storage, plan)
+    by_version = {each.version: each for each in (*known.secrets, *accepted.secrets)}
     newest = tuple(by_version[version] for version in sorted(by_version, reverse=True)[:SECRETS_MAX])
-    told = replace(told, secrets=newest)
-    newcomer.peers.set_secrets(newest)
+    accepted = replace(accepted, secrets=newest)
+    join_client.peers.set_secrets(newest)
     ceiling_s = storage.load().hard_state.promise_ceiling_s
-    notes = {NOTE_CLUSTER: WIRE.encode(told), NOTE_PAST_GENERATIONS: b"".join(plan.been)}
+    notes = {NOTE_CLUSTER: WIRE.encode(accepted), NOTE_PAST_GENERATIONS: b"".join(plan.been)}
     storage.begin_anew(HardState(Term(0), None, ceiling_s), notes)
-    return told, Rejoined(plan.left, told.generation, kept, place)
+    return accepted, Rejoined(plan.left, accepted.generation, saved_count, saved_path)
 
 
 def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
@@ -142,10 +142,10 @@ def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
     no file was written.
     """
     stored, path = storage.load(), getattr(storage, "path", None)
-    places = [(entry.index, entry.term) for entry in stored.entries]
+    positions = [(entry.index, entry.term) for entry in stored.entries]
     if stored.snapshot is not None:
-        places.insert(0, (stored.snapshot.last_index, stored.snapshot.last_term))
-    first = 1 + shared_index(sorted(places), plan.shared)
+        positions.insert(0, (stored.snapshot.last_index, stored.snapshot.last_term))
+    first = 1 + shared_index(sorted(positions), plan.shared)
     lines = list(_lines(entry for entry in stored.entries if entry.index >= first))
     has_snapshot = stored.snapshot is not None and stored.snapshot.last_index >= first
     if not lines and not has_snapshot:
@@ -162,7 +162,7 @@ def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
     return len(lines), str(beside)
 
 
-def shared_index(places: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
+def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
     """Return the highest index up to which the local log is known to match the log that `shared` describes.
 
     `positions` holds the local log's (index, term) pairs in ascending order. Two logs that have the same term at
@@ -170,7 +170,7 @@ def shared_index(places: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> L
     """
     ends = sorted((end.last_index, end.term) for end in shared.terms)
     lasts = [last for last, _ in ends]
-    for index, term in reversed(places):
+    for index, term in reversed(positions):
         if index > shared.index:
             continue
         at = bisect_left(lasts, index)
@@ -207,7 +207,7 @@ def _free_name(path: Path, left: Generation) -> Path:
     raise AssertionError("unreachable: count() never ends")
 
 
-def _write_atomically(path: Path, pieces: Iterable[bytes]) -> None:
+def _write_atomically(path: Path, chunks: Iterable[bytes]) -> None:
     """Write a file atomically and durably, readable only by its owner."""
     from failover.storage.sqlite_file import sync_directory  # noqa: PLC0415
 
@@ -215,8 +215,8 @@ def _write_atomically(path: Path, pieces: Iterable[bytes]) -> None:
     try:
         descriptor = os.open(temporary, os.O_CREAT | os.O_TRUNC | os.O_WRONLY | getattr(os, "O_BINARY", 0), 0o600)
         with os.fdopen(descriptor, "wb") as file:
-            for piece in pieces:
-                file.write(piece)
+            for chunk in chunks:
+                file.write(chunk)
             file.flush()
             os.fsync(file.fileno())
         retry_if_locked(partial(temporary.replace, path))

@@ -186,7 +186,7 @@ class StartOptions:
 
 
 async def bootstrap_group(
-    line: BootstrapChannel, storage: Storage, transport: OpenedTransport, start: StartOptions
+    channel: BootstrapChannel, storage: Storage, transport: OpenedTransport, start: StartOptions
 ) -> StartOptions:
     """Create a cluster together with the `Group`, or obtain a ticket for the group's existing cluster.
 
@@ -197,7 +197,7 @@ async def bootstrap_group(
     if known_cluster(storage) is not None:
         return start
     addresses = all_addresses(start.addresses, transport.real)
-    contact = GroupBootstrap(line, storage, start.name, addresses, start.versions)
+    contact = GroupBootstrap(channel, storage, start.name, addresses, start.versions)
     ticket = await contact.run(start.promise_ceiling_s)
     return replace(start, ticket=Ticket.parse(ticket) if ticket is not None else None)
 
@@ -219,13 +219,13 @@ async def open_identity(
     peers, incarnation = _open_peers(storage, identity, info, start.ticket, transport, surroundings)
     kind = JoinAsWitness if start.is_witness else JoinRequest
     request = kind(NO_INVITE, info.name, info.addresses, start.versions)
-    newcomer = JoinClient(peers, transport, request, surroundings.clock)
+    join_client = JoinClient(peers, transport, request, surroundings.clock)
     with _mark_if_copied(storage, peers):
         if known is not None:
-            known, rejoined = await _resume(newcomer, start.ticket, storage, known, surroundings)
+            known, rejoined = await _resume(join_client, start.ticket, storage, known, surroundings)
         else:
             assert start.ticket is not None, "without a ticket, a cluster was created above"
-            known = await _join(newcomer, start.ticket, storage, None, surroundings)
+            known = await _join(join_client, start.ticket, storage, None, surroundings)
     peers.set_generation(known.generation)
     peers.set_members({other.member: other.parsed_addresses() for other in known.members})
     has_joined |= rejoined is not None
@@ -242,34 +242,42 @@ def _generate_identity(storage: Storage, start: StartOptions, entropy: Entropy) 
 
 
 async def _resume(
-    newcomer: JoinClient, ticket: Ticket | None, storage: Storage, known: JoinAccepted, surroundings: Surroundings
+    join_client: JoinClient,
+    ticket: Ticket | None,
+    storage: Storage,
+    known: JoinAccepted,
+    surroundings: Surroundings,
 ) -> tuple[JoinAccepted, Rejoined | None]:
     """Resume an existing member, and return the cluster's secrets and members.
 
     If the storage holds a plan to rejoin another generation (branch of the cluster's history), the plan is
     executed first. Otherwise, if the ticket is new, it is used to fetch newer secrets.
     """
-    newcomer.peers.set_generation(known.generation)
+    join_client.peers.set_generation(known.generation)
     plan = stored_rejoin(storage)
-    if plan is not None and (outcome := await rejoin(newcomer, plan, storage, known)) is not None:
+    if plan is not None and (outcome := await rejoin(join_client, plan, storage, known)) is not None:
         return outcome
-    news = ticket_for_refresh(ticket, known, storage) if ticket is not None else None
-    if news is None:
+    refresh_ticket = ticket_for_refresh(ticket, known, storage) if ticket is not None else None
+    if refresh_ticket is None:
         return known, None
-    return await _join(newcomer, news, storage, known, surroundings), None
+    return await _join(join_client, refresh_ticket, storage, known, surroundings), None
 
 
 async def _join(
-    newcomer: JoinClient, ticket: Ticket, storage: Storage, known: JoinAccepted | None, surroundings: Surroundings
+    join_client: JoinClient,
+    ticket: Ticket,
+    storage: Storage,
+    known: JoinAccepted | None,
+    surroundings: Surroundings,
 ) -> JoinAccepted:
     """Join with the ticket, and store the secrets and members from the response."""
-    names = DnsCache(surroundings.resolve, surroundings.clock, allow_loopback=newcomer.transport.is_on_loopback)
+    names = DnsCache(surroundings.resolve, surroundings.clock, allow_loopback=join_client.transport.is_on_loopback)
     ticket = await names.with_addresses(ticket)
-    told = await newcomer.join(ticket, known)
-    check_versions(newcomer.request.versions, told.version, told.level)
-    storage.set_note(NOTE_CLUSTER, WIRE.encode(told))
+    accepted = await join_client.join(ticket, known)
+    check_versions(join_client.request.versions, accepted.version, accepted.level)
+    storage.set_note(NOTE_CLUSTER, WIRE.encode(accepted))
     storage.set_note(NOTE_TICKET, ticket.invite_id)
-    return told
+    return accepted
 
 
 def _check_start(storage: Storage, start: StartOptions) -> None:
@@ -279,15 +287,15 @@ def _check_start(storage: Storage, start: StartOptions) -> None:
     """
     identity = storage.identity()
     if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.create:
-        again = "an earlier attempt to create or join a cluster with this storage was interrupted; "
-        way = (
+        interrupted = "an earlier attempt to create or join a cluster with this storage was interrupted; "
+        remedy = (
             "the ticket of the cluster to witness"
             if start.is_witness
             else "a ticket to join a cluster, or create=True to create one"
         )
         raise StorageMissing(
-            f"{'this storage is empty; ' if identity is None else again}pass {way} (or check that this is "
-            "the right storage)"
+            f"{'this storage is empty; ' if identity is None else interrupted}pass {remedy} (or check that this "
+            "is the right storage)"
         )
     if start.ticket is not None and identity is not None and identity.cluster != start.ticket.cluster:
         raise BadTicket("the ticket is for a different cluster than this storage; use a new storage to join it")
@@ -372,9 +380,9 @@ def _open_peers(
         transmit=transport.transport.send,
         entropy=surroundings.entropy,
         addresses=info.parsed_addresses(),
-        guest_kinds=JOINER_KINDS,
+        join_kinds=JOINER_KINDS,
         open_sink=_no_snapshots_yet,
-        note_key=transport.log_key,
+        log_key=transport.log_key,
         met=read_incarnations(storage.get_note(NOTE_INCARNATIONS)),
     )
     return peers, incarnation

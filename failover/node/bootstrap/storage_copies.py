@@ -78,11 +78,14 @@ class IncarnationRecorder:
 
     def __init__(self, context: NodeContext) -> None:
         """Register this object's callbacks with the network layer's detector of copied storage."""
-        self._runs = runs = context.loop.with_peers(lambda peers, _: peers.copy_detector)
+        self._copy_detector = detector = context.loop.with_peers(lambda peers, _: peers.copy_detector)
         self._engine, self._set_note = context.loop.engine, context.storage.set_note
         self._stop = context.lifecycle.stop
         self._is_writing = self._is_dirty = False
-        runs.on_met, runs.on_later = self._store, partial(self._engine.calls.append, self._on_copy_detected)
+        detector.on_met, detector.on_later = (
+            self._store,
+            partial(self._engine.calls.append, self._on_copy_detected),
+        )
 
     def _store(self) -> None:
         """Write each peer's latest known start (incarnation) to the storage.
@@ -93,7 +96,9 @@ class IncarnationRecorder:
         if self._is_writing:
             return
         self._is_dirty, self._is_writing = False, True
-        note = b"".join(_ROW.pack(member, run.incarnation, run.seal) for member, run in self._runs.met.items())
+        note = b"".join(
+            _ROW.pack(member, run.incarnation, run.seal) for member, run in self._copy_detector.met.items()
+        )
         self._engine.run_on_disk(partial(self._set_note, NOTE_INCARNATIONS, note), self._on_stored)
 
     def _on_stored(self, _: object) -> None:
@@ -102,6 +107,6 @@ class IncarnationRecorder:
             self._store()
 
     def _on_copy_detected(self) -> None:
-        assert self._runs.later is not None
-        self._engine.run_on_disk(partial(mark_copy, self._set_note, self._runs.later), lambda _: None)
+        assert self._copy_detector.later is not None
+        self._engine.run_on_disk(partial(mark_copy, self._set_note, self._copy_detector.later), lambda _: None)
         self._stop(storage_copied_error())

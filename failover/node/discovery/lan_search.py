@@ -22,7 +22,7 @@ from failover.net.lan.mdns import Mdns
 from failover.net.sockets import Transport, UdpTransport
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.opened_transport import OpenedTransport
-from failover.node.runtime.surroundings import OpenBoard
+from failover.node.runtime.surroundings import OpenMdns
 from failover.node.runtime.trio_tools import ki_protected
 
 TXT_KEY = "f"
@@ -67,7 +67,7 @@ class LanSearch:
         self,
         context: NodeContext,
         transport: OpenedTransport,
-        open_board: OpenBoard,
+        open_mdns: OpenMdns,
         members: Callable[[], Sequence[MemberId]],
         on_found: Callable[[MemberId], None],
     ) -> None:
@@ -77,7 +77,7 @@ class LanSearch:
         self._engine = context.loop.engine
         self._members, self._on_found = members, on_found
         self._transport = transport.real
-        self._open_board = open_board
+        self._open_mdns = open_mdns
         self._is_loopback = is_loopback = transport.is_on_loopback
         self._announcements = AnnouncementListener(me, self._entry_keys, members, allow_loopback=is_loopback)
         self._tried: dict[MemberId, float] = {}
@@ -94,12 +94,12 @@ class LanSearch:
         """Run until cancelled, starting an mDNS search whenever a member stays disconnected."""
         while True:
             await self._until_missing()
-            board = self._open_board(lan_bind_address(self._transport), self._entropy)
+            mdns = self._open_mdns(lan_bind_address(self._transport), self._entropy)
             try:
-                await self._search(board)
+                await self._search(mdns)
             finally:
-                await board.aclose()
-                self._announcements.counters.update(board.counters)
+                await mdns.aclose()
+                self._announcements.counters.update(mdns.counters)
 
     async def _until_missing(self) -> None:
         since = self._clock()
@@ -111,33 +111,33 @@ class LanSearch:
     def _is_any_member_missing(self) -> bool:
         return not all(self._engine.is_connected(member) for member in self._members())
 
-    async def _search(self, board: Mdns) -> None:
-        posted: tuple[object, ...] = ()
-        looked_at = -math.inf
-        calm_since = self._clock()
-        while self._clock() - calm_since < LINGER_S:
+    async def _search(self, mdns: Mdns) -> None:
+        published: tuple[object, ...] = ()
+        refreshed_at = -math.inf
+        all_connected_since = self._clock()
+        while self._clock() - all_connected_since < LINGER_S:
             now = self._clock()
-            if now - looked_at >= REFRESH_INTERVAL_S:
-                looked_at = now
-                posted = self._publish(board, posted)
-            for note in board.take():
-                self._on_announcement(note.get(TXT_KEY, b""), now)
+            if now - refreshed_at >= REFRESH_INTERVAL_S:
+                refreshed_at = now
+                published = self._publish(mdns, published)
+            for txt_record in mdns.take():
+                self._on_announcement(txt_record.get(TXT_KEY, b""), now)
             self._try_new_addresses(now)
             if self._is_any_member_missing():
-                calm_since = now
+                all_connected_since = now
             await trio.sleep(READ_INTERVAL_S)
 
-    def _publish(self, board: Mdns, posted: tuple[object, ...]) -> tuple[object, ...]:
-        near = [
+    def _publish(self, mdns: Mdns, published: tuple[object, ...]) -> tuple[object, ...]:
+        lan_addresses = [
             each
             for each in self._transport.local_addresses
             if is_lan_address(each, allow_loopback=self._is_loopback)
         ]
         entry_key = self._entry_keys()[0]
-        if near and posted != (entry_key, near):
+        if lan_addresses and published != (entry_key, lan_addresses):
             random = self._entropy(RANDOM_SIZE)
-            board.post({TXT_KEY: announcement(entry_key, self._me, near, random)})
-        return entry_key, near
+            mdns.post({TXT_KEY: announcement(entry_key, self._me, lan_addresses, random)})
+        return entry_key, lan_addresses
 
     def _on_announcement(self, data: bytes, now: float) -> None:
         self._announcements.forget_former_members()

@@ -113,19 +113,19 @@ class OwnShortCode:
         world = self._surroundings
         short = Ticket.parse(ticket).text_within(TICKET_TEXT_MAX)
         code = short_code_text.from_entropy(world.entropy(short_code_text.CODE_SIZE))
-        rendezvous = world.open_rendezvous(self._bind, hears_calls=True)
-        giver = CodeServer(
+        sockets = world.open_rendezvous(self._bind, hears_calls=True)
+        server = CodeServer(
             code=code,
             ticket=short,
             uses=uses,
             valid_until=world.clock() + valid_s,
             entropy=world.entropy,
-            transmit=rendezvous.send,
+            transmit=sockets.send,
             title=title,
         )
-        self._server = giver
+        self._server = server
         self._scope = trio.CancelScope()
-        self._nursery.start_soon(self._serve, giver, rendezvous, self._scope, is_good)
+        self._nursery.start_soon(self._serve, server, sockets, self._scope, is_good)
         return code
 
     def close(self) -> None:
@@ -146,31 +146,31 @@ class OwnShortCode:
         self._server.title = shown
 
     async def _serve(
-        self, giver: CodeServer, rendezvous: LanSockets, scope: trio.CancelScope, is_good: Callable[[], bool]
+        self, server: CodeServer, sockets: LanSockets, scope: trio.CancelScope, is_good: Callable[[], bool]
     ) -> None:
         clock = self._surroundings.clock
         try:
             with scope:
-                while not giver.is_over(clock()):
-                    with trio.move_on_after(max(0.0, giver.deadline - clock())):
-                        await rendezvous.wait_readable()
+                while not server.is_over(clock()):
+                    with trio.move_on_after(max(0.0, server.deadline - clock())):
+                        await sockets.wait_readable()
                     # The ticket's invite was closed, either explicitly or because a member was removed.
                     if not is_good():
                         log.warning("the short code is no longer valid, because its invite was closed")
                         break
                     # Handle only one datagram per loop iteration. Each datagram may take milliseconds to process,
                     # and the member must be able to send heartbeats in between.
-                    datagram = rendezvous.receive_nowait()
+                    datagram = sockets.receive_nowait()
                     if datagram is not None:
-                        giver.datagram_received(*datagram, clock())
-                    giver.tick(clock())
-                    self.dropped.update(giver.counters)
-                    giver.counters.clear()
+                        server.datagram_received(*datagram, clock())
+                    server.tick(clock())
+                    self.dropped.update(server.counters)
+                    server.counters.clear()
                     await trio.lowlevel.checkpoint()
         finally:
-            self.dropped.update(giver.counters)
-            giver.counters.clear()
-            rendezvous.close()
+            self.dropped.update(server.counters)
+            server.counters.clear()
+            sockets.close()
 
 
 @ki_protected

@@ -81,8 +81,8 @@ class HostChanges:
         host, now = self._view.host, self._clock()
         if host is None or term != self._view.term:
             return
-        began_at, heard_at, promise_s = self._election or (now, now, 0.0)
-        silence_s = max(0.0, began_at - heard_at) if self.term else 0.0
+        began_at, last_contact_at, promise_s = self._election or (now, now, 0.0)
+        silence_s = max(0.0, began_at - last_contact_at) if self.term else 0.0
         cause = self._cause(silence_s, promise_s) if self.term else "founded"
         # The old host was probably still running until its next heartbeat was due, so that interval does not count
         # as downtime.

@@ -53,7 +53,8 @@ class AbsentMembers:
         """Return whether all learners are connected, so that none can be evicted now or soon."""
         now = self._loop.clock()
         return all(
-            now - self._heard_at(each) < CONNECTED_S and not self._has_closed(each) for each in self._learners()
+            now - self._last_contact_at(each) < CONNECTED_S and not self._has_closed(each)
+            for each in self._learners()
         )
 
     def next_inactive(self) -> MemberId | None:
@@ -85,17 +86,19 @@ class AbsentMembers:
     def _longest_disconnected(self, members: Iterable[MemberId]) -> MemberId | None:
         # This host may never have received a message from some members. Among those, choose the member whose last
         # request has the lowest session number, which means that it was started longest ago.
-        asked = self._context.replica.answered_requests.newest_session
-        return min(members, key=lambda member: (self._heard_at(member), asked(member)), default=None)
+        newest_session = self._context.replica.client_sessions.newest_session
+        return min(
+            members, key=lambda member: (self._last_contact_at(member), newest_session(member)), default=None
+        )
 
     def _is_evictable(self, member: MemberId) -> bool:
         """Return whether the member has been disconnected long enough to be evicted."""
-        heard_at, now = self._heard_at(member), self._loop.clock()
-        return now - max(heard_at, self._hosting_since) >= EVICT_AFTER_S or (
-            self._has_closed(member) and now - heard_at >= EVICT_AFTER_CLOSE_S
+        last_contact_at, now = self._last_contact_at(member), self._loop.clock()
+        return now - max(last_contact_at, self._hosting_since) >= EVICT_AFTER_S or (
+            self._has_closed(member) and now - last_contact_at >= EVICT_AFTER_CLOSE_S
         )
 
-    def _heard_at(self, member: MemberId) -> float:
+    def _last_contact_at(self, member: MemberId) -> float:
         return self._loop.engine.last_heard(member) or -math.inf
 
     def _has_closed(self, member: MemberId) -> bool:

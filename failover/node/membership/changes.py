@@ -217,10 +217,10 @@ class MembershipChanges:
     def _upgrade_version(self, cluster_info: ClusterInfo) -> None:
         """Raise the cluster's application version and protocol level to the highest that all members support."""
         due = cluster_info.supported_by_all()
-        is_news = (due.version, due.level) != (cluster_info.version, cluster_info.level)
+        is_upgrade = (due.version, due.level) != (cluster_info.version, cluster_info.level)
         # The versions recorded for this member may come from a different build that used the same storage earlier.
         # Check that the running program really supports the upgrade.
-        if not is_news or incompatibility(self._replica.versions, due.version, due.level) is not None:
+        if not is_upgrade or incompatibility(self._replica.versions, due.version, due.level) is not None:
             self._checked_info = cluster_info
         elif (index := self._propose(None, due)) is not None:
             self._upgrade_index = index

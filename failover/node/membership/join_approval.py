@@ -44,7 +44,7 @@ class Decision(Enum):
 class _Approval:
     event: JoinRequested
     asked_at: float
-    heard_at: float
+    last_request_at: float
     verdict: Decision = Decision.OPEN
     answered_at: float = 0.0
     reason: str = ""
@@ -77,26 +77,26 @@ class JoinApproval:
             return Decision.YES, ""
         now = self._clock()
         self._forget(now)
-        question = self._approvals.get(info.member)
-        if question is None:
+        approval = self._approvals.get(info.member)
+        if approval is None:
             if len(self._approvals) < APPROVALS_MAX:
                 name, key = info.sanitized().name, fingerprint(info.member)
                 event = JoinRequested(info.member, name, key, is_witness)
                 self._approvals[info.member] = _Approval(event, now, now)
                 self._emit(event)
             return Decision.OPEN, ""
-        question.heard_at = now
-        if now - question.asked_at > self._settings.confirm_within_s:
+        approval.last_request_at = now
+        if now - approval.asked_at > self._settings.confirm_within_s:
             seconds = f"{self._settings.confirm_within_s:g}"
-            question.answer(Decision.NO, now, f"the request was not approved within {seconds} s; try again")
-        return question.verdict, question.reason
+            approval.answer(Decision.NO, now, f"the request was not approved within {seconds} s; try again")
+        return approval.verdict, approval.reason
 
     def answer(self, member: MemberId, *, is_yes: bool, reason: str = "") -> None:
         """Record the application's decision. Does nothing if the joiner is no longer waiting."""
-        question = self._approvals.get(member)
-        if question is not None:
+        approval = self._approvals.get(member)
+        if approval is not None:
             verdict = Decision.YES if is_yes else Decision.NO
-            question.answer(verdict, self._clock(), (reason or "the host refused the request")[:REASON_SIZE_MAX])
+            approval.answer(verdict, self._clock(), (reason or "the host refused the request")[:REASON_SIZE_MAX])
 
     @property
     def waiting(self) -> tuple[JoinRequested, ...]:
@@ -107,12 +107,12 @@ class JoinApproval:
         )
 
     def _forget(self, now: float) -> None:
-        for member, question in list(self._approvals.items()):
-            is_fresh = question.verdict is Decision.NO and now - question.answered_at <= REMEMBERED_S
-            is_over = question.verdict is Decision.NO or _has_given_up(question, now)
+        for member, approval in list(self._approvals.items()):
+            is_fresh = approval.verdict is Decision.NO and now - approval.answered_at <= REMEMBERED_S
+            is_over = approval.verdict is Decision.NO or _has_given_up(approval, now)
             if is_over and not is_fresh:
                 del self._approvals[member]
 
 
-def _has_given_up(question: _Approval, now: float) -> bool:
-    return now - question.heard_at > GIVEN_UP_S
+def _has_given_up(approval: _Approval, now: float) -> bool:
+    return now - approval.last_request_at > GIVEN_UP_S

@@ -70,4 +70,4 @@ class Joiners:
         self._send(joiner, answer)
 
     def _send(self, joiner: MemberId, message: object) -> None:
-        self._context.loop.with_peers(lambda peers, now: peers.send_to_guest(joiner, message, now))
+        self._context.loop.with_peers(lambda peers, now: peers.send_to_joiner(joiner, message, now))

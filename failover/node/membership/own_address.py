@@ -45,25 +45,25 @@ class OwnAddress:
     """Tracks this member's local and public addresses, and keeps the replicated member list up to date."""
 
     def __init__(
-        self, context: NodeContext, opened: StartupState, transport: Transport, requests: RequestClient
+        self, context: NodeContext, startup: StartupState, transport: Transport, requests: RequestClient
     ) -> None:
         self._context = context
-        self._opened = opened
+        self._startup = startup
         self._transport = transport
         self._requests = requests
         self._clock = clock = context.loop.clock
         self._local = tuple(transport.local_addresses)
-        self._outside: Address | None = None
-        self._outside_seen: tuple[Address | None, float] = (None, 0.0)
+        self._public_address: Address | None = None
+        self._observed_public_address: tuple[Address | None, float] = (None, 0.0)
         self._announcements = TokenBucket(UPDATES_PER_S, UPDATES_BURST, clock())
 
     def info(self) -> MemberInfo:
         """Return this member's info with its configured, local and public addresses."""
         local = list(map(str, self._local))
-        outside = [str(self._outside)] if self._outside is not None else []
+        outside = [str(self._public_address)] if self._public_address is not None else []
         # A ticket has room for only a few addresses, so put one LAN address and the public address first.
-        addresses = dict.fromkeys((*self._opened.given, *local[:1], *outside, *local[1:]))
-        return replace(self._opened.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
+        addresses = dict.fromkeys((*self._startup.given, *local[:1], *outside, *local[1:]))
+        return replace(self._startup.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
 
     async def keep_published(self) -> NoReturn:
         """Poll this member's addresses, and publish them whenever they differ from the replicated member list."""
@@ -87,10 +87,10 @@ class OwnAddress:
             self._local = local
             self._context.loop.with_peers(lambda peers, now: peers.set_addresses(local, now))
         outside = self._context.loop.with_peers(lambda peers, _: peers.public_address())
-        if outside != self._outside_seen[0]:
-            self._outside_seen = (outside, now)
-        elif now - self._outside_seen[1] >= PUBLIC_ADDRESS_STABLE_S:
-            self._outside = outside
+        if outside != self._observed_public_address[0]:
+            self._observed_public_address = (outside, now)
+        elif now - self._observed_public_address[1] >= PUBLIC_ADDRESS_STABLE_S:
+            self._public_address = outside
 
 
 async def _own_addresses(transport: Transport) -> tuple[Address, ...]:

@@ -62,11 +62,11 @@ class PeerDirectory:
     """Keeps the network layer and the stored member list in sync with the cluster's replicated membership."""
 
     def __init__(
-        self, context: NodeContext, opened: StartupState, stored: Iterable[Entry], names: DnsCache
+        self, context: NodeContext, startup: StartupState, stored: Iterable[Entry], names: DnsCache
     ) -> None:
         self._context = context
         self._id = context.me
-        self._opened = opened
+        self._startup = startup
         self._loop = loop = context.loop
         self._engine = loop.engine
         self._replica = context.replica
@@ -82,7 +82,7 @@ class PeerDirectory:
         self._members_seen: dict[MemberId, Addresses] = {}
         self._departures = Departures(loop.clock)
         founded = [each for each, founder in self._stored_records.founders.items() if founder == self._id]
-        self.started_generation = founded[-1] if founded and founded[-1] != opened.known.generation else None
+        self.started_generation = founded[-1] if founded and founded[-1] != startup.known.generation else None
         """The generation (branch of the cluster's history) that this member started just before a crash, if the
         log contains the generation but the `NOTE_CLUSTER` metadata record does not. Otherwise None.
         """
@@ -160,13 +160,13 @@ class PeerDirectory:
         # A joiner must keep the members that it learned about at admission, or it would not receive the rest of
         # the log.
         if is_replaying:
-            infos |= {info.member: info for info in self._opened.known.members}
+            infos |= {info.member: info for info in self._startup.known.members}
         infos = self._introduced_to(infos.keys()) | infos
         members = {member: self._candidate_addresses(info) for member, info in infos.items()}
         # During log replay, prefer the addresses in the stored member list, which are newer than those in a
         # snapshot.
         if self._was_behind:
-            for noted in self._opened.known.members:
+            for noted in self._startup.known.members:
                 members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
         # Include all Raft members, because a membership change takes effect before its entry is applied.
         for member in self._engine.view.members:
@@ -196,7 +196,7 @@ class PeerDirectory:
         with peers that are several secret rotations ahead, and would never receive the rest of the log.
         """
         known = {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
-        known |= {each.version: each for each in self._opened.known.secrets}
+        known |= {each.version: each for each in self._startup.known.secrets}
         known |= {each.version: each for each in (cluster_info.secrets if cluster_info is not None else ())}
         newest = tuple(known[version] for version in sorted(known, reverse=True)[:SECRETS_MAX])
         if newest != self._secrets_seen:
@@ -211,7 +211,7 @@ class PeerDirectory:
 
     def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
         """Return the DNS names of each disconnected member."""
-        infos = {info.member: info for info in self._opened.known.members} | self._context.active_members()
+        infos = {info.member: info for info in self._startup.known.members} | self._context.active_members()
         missing = (info for info in infos.values() if not self._engine.is_connected(info.member))
         return {info.member: info.parsed_names() for info in missing if info.member != self._id}
 
@@ -233,7 +233,7 @@ class PeerDirectory:
         """Return what this member knows about `member`, with the address that is currently in use listed first."""
         cluster_info = self._replica.cluster_info
         address = self._engine.with_peers(lambda peers, _: peers.address_of(member))
-        known = {info.member: info for info in self._opened.known.members} | self._stored_records.infos
+        known = {info.member: info for info in self._startup.known.members} | self._stored_records.infos
         known |= {**cluster_info.former, **cluster_info.members} if cluster_info is not None else {}
         info = known.get(member, MemberInfo(member, "", ()))
         first = (str(address),) if address is not None else ()
@@ -267,10 +267,10 @@ class PeerDirectory:
         The leader is listed first, followed by connected members and then by voters. The list includes unapplied
         membership changes, because after a restart nothing is applied until there is a leader.
         """
-        view, is_here = self._engine.view, self._engine.is_connected
+        view, is_connected = self._engine.view, self._engine.is_connected
         voters = view.membership.all_voters if view.membership else frozenset()
         members = sorted(view.members - {self._id})
-        members.sort(key=lambda each: (each != view.leader, not is_here(each), each not in voters))
+        members.sort(key=lambda each: (each != view.leader, not is_connected(each), each not in voters))
         return Introduction(tuple(map(self.info, members[:INTRODUCED_MAX])))
 
     def on_peer_list(self, members: tuple[MemberInfo, ...]) -> None:
@@ -278,7 +278,7 @@ class PeerDirectory:
         if self._engine.view.leader is not None:
             return
         cluster_info = self._replica.cluster_info
-        known = cluster_info.members if cluster_info else {info.member for info in self._opened.known.members}
+        known = cluster_info.members if cluster_info else {info.member for info in self._startup.known.members}
         departed = cluster_info.departed if cluster_info else ()
         others = [info for info in members if info.member != self._id and info.member not in departed]
         new = [info for info in others if info.member not in known][:UNKNOWN_PEERS_MAX]
@@ -303,12 +303,12 @@ class PeerDirectory:
                 # have finished.
                 self.sync()
             if self._engine.view.leader is None:
-                self._forget_silent_introduced()
+                self._forget_unresponsive_introduced()
                 for member in self.members:
                     if self._engine.is_connected(member):
                         self._loop.send(member, AskIntroduction(self._replica.applied_index))
 
-    def _forget_silent_introduced(self) -> None:
+    def _forget_unresponsive_introduced(self) -> None:
         if self._introduced and self._loop.clock() - self._introduced_at > UNKNOWN_PEERS_S:
             is_connected = self._engine.is_connected
             self._introduced = {member: info for member, info in self._introduced.items() if is_connected(member)}
@@ -389,8 +389,10 @@ class StoredRecords:
         Raises WrongVersion if an entry can be read only by a newer version of the library.
         """
         records = cls()
-        told = (entry.command for entry in entries if entry.command and not is_app_command(entry.command))
-        for record in map(kinds.record, told):
+        system_commands = (
+            entry.command for entry in entries if entry.command and not is_app_command(entry.command)
+        )
+        for record in map(kinds.record, system_commands):
             if isinstance(record, Founding):
                 records.infos[record.founder.member] = record.founder
                 records.secrets.append(record.secrets)

@@ -125,9 +125,10 @@ class Generations:
         self._requests = requests
         self._directory = directory
         self._divergence = divergence
-        been = context.storage.get_note(NOTE_PAST_GENERATIONS) or b""
+        encoded_past = context.storage.get_note(NOTE_PAST_GENERATIONS) or b""
         self._past_generations = {
-            Generation(been[at : at + GENERATION_SIZE]) for at in range(0, len(been), GENERATION_SIZE)
+            Generation(encoded_past[at : at + GENERATION_SIZE])
+            for at in range(0, len(encoded_past), GENERATION_SIZE)
         }
         """The generations (branches of the cluster's history) that this member has left."""
         self._begun: Generation | None = directory.started_generation
@@ -147,7 +148,7 @@ class Generations:
         return self._engine.with_core(self._loss)
 
     def _loss(self, core: Core, now: float) -> Loss:
-        log, is_new = core.log, self._replica.answered_requests.is_new
+        log, is_new = core.log, self._replica.client_sessions.is_new
         others = log.membership.members - {self._context.me} if log.membership is not None else frozenset()
         records = self._replica.kinds.records_of(log.between(core.applied_index, log.last_index))
         kept = {_key(caller) for record in records if (caller := getattr(record, "caller", None))}
@@ -216,7 +217,7 @@ class Generations:
         for member in cluster_info.former if cluster_info is not None else ():
             peers.connect(member, now, is_wanted=False)
         for member in peers.of_other_generations:
-            peers.send_to_guest(
+            peers.send_to_joiner(
                 member, Lineage(self._lineage()[:LINEAGE_MAX], self._engine.view.leader is not None), now
             )
 
@@ -269,17 +270,19 @@ class Generations:
                 "cannot rejoin that generation, because none of its members has been in contact; wait for a "
                 "GenerationMet event"
             )
-        line = tuple(each.generation for each in self._lineage())
-        if generation in {*line, *self._past_generations}:
+        lineage = tuple(each.generation for each in self._lineage())
+        if generation in {*lineage, *self._past_generations}:
             raise Refused(
                 "this member has already belonged to that generation, and cannot return to it with a "
                 "different log; join it with a new storage and a ticket"
             )
         self._is_leaving = True
         contacts = tuple(map(self._directory.info, met))[:REJOIN_CONTACTS_MAX]
-        been = tuple({*line, *self._past_generations})[:PAST_GENERATIONS_MAX]
+        past_generations = tuple({*lineage, *self._past_generations})[:PAST_GENERATIONS_MAX]
         shared = next(iter(met.values())).shared
-        noted = REJOIN_CODEC.encode(Rejoin(generation, self._engine.generation, shared, been, contacts))
+        noted = REJOIN_CODEC.encode(
+            Rejoin(generation, self._engine.generation, shared, past_generations, contacts)
+        )
         error = Superseded(
             f"this member stopped in order to rejoin generation {generation.hex()[:6]}; open this storage "
             "again to finish rejoining"
@@ -301,14 +304,14 @@ class Generations:
         Generations whose first entry has not been applied yet are looked up in the stored log.
         """
         at, cluster_info = self._engine.generation, self._replica.cluster_info
-        line = [self._own_ancestor()]
+        lineage = [self._own_ancestor()]
         while cluster_info is None or at != cluster_info.generation:
             parent = self._directory.parents.get(at)
             if parent is None:
-                return tuple(line)
-            line.append(parent)
+                return tuple(lineage)
+            lineage.append(parent)
             at = parent.generation
-        return (*line, *cluster_info.ancestors)
+        return (*lineage, *cluster_info.ancestors)
 
 
 def _key(caller: Caller) -> tuple[MemberId, int, int]:

@@ -196,12 +196,12 @@ class FileSink:
         self._run(self._file.close, lambda _: None)
 
     def _flush(self) -> None:
-        pieces, size = sorted(self._chunks), self._chunks_size
+        chunks, size = sorted(self._chunks), self._chunks_size
         self._chunks, self._chunks_size = [], 0
         self._waiting_size += size
 
         def write() -> None:
-            for offset, data in pieces:
+            for offset, data in chunks:
                 self._file.seek(offset)
                 self._file.write(data)
                 if offset == self._hashed:
@@ -268,19 +268,19 @@ class Snapshots:
         meta = SnapshotMeta(LogIndex(index), term, at.membership, at.index)
         try:
             with self.watch.chunk():
-                pieces = self._replica.snapshot()
+                chunks = self._replica.snapshot()
         except Exception as error:
             self._failed(error)
         else:
             log.debug("taking a snapshot at entry %d", index)
-            self._nursery.start_soon(self._collect, meta, self.watch.timed(pieces))
+            self._nursery.start_soon(self._collect, meta, self.watch.timed(chunks))
 
-    async def _collect(self, meta: SnapshotMeta, pieces: Iterator[bytes]) -> None:
+    async def _collect(self, meta: SnapshotMeta, chunks: Iterator[bytes]) -> None:
         received_before = self._received_count
         try:
             stored = await self._store(
                 meta,
-                _blocks(pieces, self._loop.clock),
+                _blocks(chunks, self._loop.clock),
                 replaces_log=False,
                 should_abort=lambda: self._received_count > received_before,
             )
@@ -328,8 +328,8 @@ class Snapshots:
             if self._copy is not None and self._copy.meta == meta:
                 return self._copy
             self._copy = None
-            file, digest, pieces = Spool(self._storage), hashlib.sha256(), self._storage.read_snapshot()
-            copy_more = partial(_copy_some, pieces, file, digest)
+            file, digest, chunks = Spool(self._storage), hashlib.sha256(), self._storage.read_snapshot()
+            copy_more = partial(_copy_some, chunks, file, digest)
             while (size := await self._on_disk(copy_more)) == COPY_BATCH_SIZE:
                 pass
             # Check that the stored snapshot is still the same one. If it was replaced just before the first read,
@@ -444,14 +444,14 @@ class Snapshots:
         return results[0]
 
 
-def _blocks(pieces: Iterator[bytes], clock: Callable[[], float]) -> Iterator[_Step | None]:
+def _blocks(chunks: Iterator[bytes], clock: Callable[[], float]) -> Iterator[_Step | None]:
     """Split a snapshot into write steps of `CHUNK_SIZE` bytes each.
 
     Between the steps, this generator yields None whenever the caller should let the main loop run.
     """
     held, count, began = bytearray(), 0, clock()
-    for piece in pieces:
-        held += piece
+    for chunk in chunks:
+        held += chunk
         count += 1
         while len(held) >= CHUNK_SIZE:
             yield partial(_add, bytes(held[:CHUNK_SIZE]))
@@ -481,7 +481,7 @@ def _add_from(file: IO[bytes], offset: int, writer: SnapshotWriter) -> None:
     writer.add(file.read(CHUNK_SIZE))
 
 
-def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) -> int | None:
+def _copy_some(chunks: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) -> int | None:
     """Copy and hash the next batch of the stored snapshot.
 
     Returns:
@@ -490,10 +490,10 @@ def _copy_some(pieces: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) 
     """
     copied = 0
     try:
-        while copied < COPY_BATCH_SIZE and (piece := next(pieces, b"")):
-            file.write(piece)
-            digest.update(piece)
-            copied += len(piece)
+        while copied < COPY_BATCH_SIZE and (chunk := next(chunks, b"")):
+            file.write(chunk)
+            digest.update(chunk)
+            copied += len(chunk)
     except StorageFailed:
         return None
     except OSError as error:

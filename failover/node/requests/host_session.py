@@ -283,25 +283,28 @@ class HostSession:
                 self._refused[sender] = unconfirmed
         return True
 
-    def _decision(self, caller: Caller, mark: IdempotencyKey | None) -> tuple[Verdict, bytes] | None:
+    def _decision(self, caller: Caller, idempotency_key: IdempotencyKey | None) -> tuple[Verdict, bytes] | None:
         """Return the answer to a request that needs no new decision, or None if the request is new.
 
         A request needs no new decision if it was already applied or refused, or if it is too old to be
         deduplicated.
         """
-        requests, keys = self._replica.answered_requests, self._replica.answered_keys
+        requests, keys = self._replica.client_sessions, self._replica.idempotency_table
         if (reply := requests.reply(caller)) is not None:
             return Verdict.APPLIED, reply
         if not requests.is_new(caller):
             return Verdict.UNKNOWN, b""
-        if mark is not None and (fate := keys.status(caller.member, mark)) is not KeyStatus.NEW:
-            if fate is KeyStatus.DONE:
-                return Verdict.APPLIED, keys.reply(caller.member, mark.key)
-            return Verdict.MISUSED if fate is KeyStatus.MISUSED else Verdict.UNKNOWN, b""
-        reason = self._refusal(caller, mark)
+        if (
+            idempotency_key is not None
+            and (key_status := keys.status(caller.member, idempotency_key)) is not KeyStatus.NEW
+        ):
+            if key_status is KeyStatus.DONE:
+                return Verdict.APPLIED, keys.reply(caller.member, idempotency_key.key)
+            return Verdict.MISUSED if key_status is KeyStatus.MISUSED else Verdict.UNKNOWN, b""
+        reason = self._refusal(caller, idempotency_key)
         return None if reason is None else (Verdict.REFUSED, reason.encode())
 
-    def _refusal(self, caller: Caller, mark: IdempotencyKey | None) -> str | None:
+    def _refusal(self, caller: Caller, idempotency_key: IdempotencyKey | None) -> str | None:
         """Return the reason for refusing this request, or None if there is none.
 
         A request is refused if it has been refused before, or if a later request with the same idempotency key was
@@ -310,12 +313,14 @@ class HostSession:
         refused = self._refused.get(caller.member, {})
         if caller.number in refused:
             return refused[caller.number][0]
-        if mark is None:
+        if idempotency_key is None:
             return None
         assert self._replica.cluster_info is not None
         if (reason := feature_gate_error(KeyedCommand, self._replica.cluster_info)) is not None:
             return reason
-        later = (why for number, (why, key) in refused.items() if number > caller.number and key == mark.key)
+        later = (
+            why for number, (why, key) in refused.items() if number > caller.number and key == idempotency_key.key
+        )
         return next(later, None)
 
     def _make_room(self) -> bool:

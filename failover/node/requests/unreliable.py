@@ -162,13 +162,13 @@ class UnreliableMessages:
         else:
             self._send(epoch, Direction.TO_HOST, body, (host,))
 
-    def _send(self, epoch: Epoch, way: Direction, body: bytes, to: tuple[MemberId, ...]) -> None:
+    def _send(self, epoch: Epoch, direction: Direction, body: bytes, to: tuple[MemberId, ...]) -> None:
         if to and to[-1] == self._me:
             to = to[:-1]
             if epoch == self.epoch:
-                self.for_member.put(Unreliable(self._me, epoch, way is Direction.FROM_HOST, body))
+                self.for_member.put(Unreliable(self._me, epoch, direction is Direction.FROM_HOST, body))
         if to:
-            self._loop.send_unreliable(to, frames.unreliable(way, epoch.generation, epoch.term, body))
+            self._loop.send_unreliable(to, frames.unreliable(direction, epoch.generation, epoch.term, body))
 
     def _others(self) -> tuple[MemberId, ...]:
         return tuple(member for member in self._active_members() if member != self._me)
@@ -184,12 +184,12 @@ class UnreliableMessages:
             self._counters["lane: older epoch" if item.term < epoch.term else "lane: newer epoch"] += 1
         elif sender in self._loop.engine.departed:
             self._counters["lane: not a member"] += 1
-        elif item.way is Direction.TO_HOST:
+        elif item.direction is Direction.TO_HOST:
             self._deliver_to_host(epoch, item.body, sender)
-        elif item.way is Direction.FROM_HOST and sender != self._leader:
+        elif item.direction is Direction.FROM_HOST and sender != self._leader:
             self._counters["lane: not from the host"] += 1
         else:
-            self.for_member.put(Unreliable(sender, epoch, item.way is Direction.FROM_HOST, item.body))
+            self.for_member.put(Unreliable(sender, epoch, item.direction is Direction.FROM_HOST, item.body))
 
     def _deliver_to_host(self, epoch: Epoch, body: bytes, sender: MemberId) -> None:
         if epoch != self.hosting:

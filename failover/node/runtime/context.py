@@ -41,11 +41,11 @@ class Lifecycle:
         self.changed = trio.lowlevel.ParkingLot()
         """Tasks wait here to be woken when log entries are applied, the host changes or the member stops."""
 
-    def set_storage_error(self, trouble: str) -> None:
+    def set_storage_error(self, message: str) -> None:
         """Record the storage's current write error. Pass "" once the storage has recovered."""
-        if trouble != self.storage_error:
-            log.info("storage: %s", trouble or "recovered")
-        self.storage_error = trouble
+        if message != self.storage_error:
+            log.info("storage: %s", message or "recovered")
+        self.storage_error = message
 
     def check_open(self) -> None:
         """Raise `Closed` if the member is closed or has stopped."""

@@ -76,7 +76,7 @@ class InlineWriter:
 class ThreadWriter:
     """A `Writer` for storage on disk."""
 
-    def __init__(self, storage: Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> None:
+    def __init__(self, storage: Storage, stored: Stored, failed: Failed, on_storage_error: OnStorageError) -> None:
         """Start the writer thread. Call this from the trio loop in which the callbacks should run.
 
         Args:
@@ -88,7 +88,7 @@ class ThreadWriter:
         """
         self._storage = storage
         self.stored_number = 0
-        self._stored, self._failed, self._on_storage_error = stored, failed, troubled
+        self._stored, self._failed, self._on_storage_error = stored, failed, on_storage_error
         self._queue: queue.SimpleQueue[Write | tuple[Job, Done] | None] = queue.SimpleQueue()
         self._token = trio.lowlevel.current_trio_token()
         self._closing = threading.Event()
@@ -181,11 +181,11 @@ class _ClosedWhileFull(FailoverError):
     """
 
 
-def writer_for(storage: Storage, stored: Stored, failed: Failed, troubled: OnStorageError) -> Writer:
+def writer_for(storage: Storage, stored: Stored, failed: Failed, on_storage_error: OnStorageError) -> Writer:
     """Return an `InlineWriter` for in-memory storage, and a `ThreadWriter` for any other storage.
 
     The arguments are the same as for `ThreadWriter`.
     """
     if isinstance(storage, MemoryStorage):
         return InlineWriter(storage, stored)
-    return ThreadWriter(storage, stored, failed, troubled)
+    return ThreadWriter(storage, stored, failed, on_storage_error)

@@ -143,7 +143,7 @@ class Engine:
 
     def last_heard(self, member: MemberId) -> float | None:
         """Return when the last valid datagram from the member arrived, or None if none has."""
-        return self.with_peers(lambda peers, _: peers.last_heard(member))
+        return self.with_peers(lambda peers, _: peers.last_received_at(member))
 
     @property
     def generation(self) -> Generation:
@@ -324,7 +324,7 @@ class Engine:
     def _deliver_rare_inputs(self, now: float) -> None:
         core, peers = self._core, self._peers
         message: Any
-        for sender, message in _drain(peers.guest_inbox):
+        for sender, message in _drain(peers.join_inbox):
             self.defer("message: inbox full", self.listener.on_joiner_message, sender, message)
         for sender, message, received in _drain(peers.snapshot_inbox):
             is_plausible = isinstance(message, InstallSnapshot) and message.term <= core.term + TERMS_AHEAD_MAX

@@ -74,11 +74,11 @@ def score(measures: Measures) -> int:
     trips_s = sorted(measures.round_trips_s) or [0.0]
     # The low median, computed by hand since `statistics` is slow to import.
     trip_s = trips_s[(len(trips_s) - 1) // 2]
-    against = 32.0 * math.log2(1.0 + trip_s / 0.010)
-    against += 60.0 * min(1.0, max(0.0, measures.load))
+    penalty = 32.0 * math.log2(1.0 + trip_s / 0.010)
+    penalty += 60.0 * min(1.0, max(0.0, measures.load))
     if measures.charge is not None:
-        against += 30.0 + 90.0 * (1.0 - min(1.0, max(0.0, measures.charge) / 0.5))
-    return max(1, round(HINT_MAX - against))
+        penalty += 30.0 + 90.0 * (1.0 - min(1.0, max(0.0, measures.charge) / 0.5))
+    return max(1, round(HINT_MAX - penalty))
 
 
 def load_between(before: Computer, after: Computer) -> float:
@@ -122,22 +122,22 @@ class FitnessWatch:
     def __init__(
         self,
         *,
-        own: Fitness | None,
-        look: SampleSystem,
+        custom: Fitness | None,
+        sample: SampleSystem,
         round_trips_s: Callable[[], Collection[float]],
-        set_hint: Callable[[int], None],
+        set_score: Callable[[int], None],
     ) -> None:
-        self._own = own
-        self._sample = look
+        self._custom = custom
+        self._sample = sample
         self._round_trips_s = round_trips_s
-        self._set_hint = set_hint
+        self._set_score = set_score
         self._has_logged_error = False
 
     async def run(self) -> NoReturn:
         """Update the fitness score until cancelled, using the application's fitness function if there is one."""
-        if self._own is not None:
+        if self._custom is not None:
             while True:
-                self._set_hint(self._call_custom(self._own))
+                self._set_score(self._call_custom(self._custom))
                 await trio.sleep(SAMPLE_INTERVAL_S)
         before, load = await self._sample(), None
         await trio.sleep(FIRST_SAMPLE_S)
@@ -146,19 +146,19 @@ class FitnessWatch:
             latest = load_between(before, computer)
             load = latest if load is None else load + SMOOTHING * (latest - load)
             before = computer
-            self._set_hint(score(self._measures(computer, load)))
+            self._set_score(score(self._measures(computer, load)))
             await trio.sleep(SAMPLE_INTERVAL_S)
 
     def _measures(self, computer: Computer, load: float) -> Measures:
         return Measures(round_trips_s=tuple(self._round_trips_s()), load=load, charge=computer.charge)
 
-    def _call_custom(self, own: Fitness) -> int:
+    def _call_custom(self, custom: Fitness) -> int:
         """Call the application's fitness function, and return its score.
 
         If the function fails, the score is reported as unknown. Only the first failure is logged.
         """
         try:
-            hint = own()
+            hint = custom()
             if not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX:
                 raise ValueError(f"fitness() must return an integer from 0 to {HINT_MAX}, got {hint!r}")
         except Exception as error:  # the score only influences the choice of host, so the member keeps running

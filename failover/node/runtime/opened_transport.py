@@ -118,4 +118,4 @@ def _describe(faults: Faults) -> str:
         (faults.jitter_s, f"up to {faults.jitter_s * 1000:g} ms of jitter"),
         (faults.rate_bytes_per_s, f"at most {faults.rate_bytes_per_s:,.0f} bytes/s"),
     ]
-    return ", ".join(words for value, words in descriptions if value) or "no faults"
+    return ", ".join(description for value, description in descriptions if value) or "no faults"

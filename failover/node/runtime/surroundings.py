@@ -37,7 +37,7 @@ async def resolve_by_system(host: str) -> Sequence[str]:
     return [str(sockaddr[0]) for *_, sockaddr in found]
 
 
-OpenBoard = Callable[[str, Entropy], Mdns]
+OpenMdns = Callable[[str, Entropy], Mdns]
 """A function that starts mDNS, given a local address to bind (or "0.0.0.0" for all interfaces) and a source of
 random bytes.
 """
@@ -109,7 +109,7 @@ class Surroundings:
     """Samples the CPU times and the battery charge, which are used by default to rate this computer as a host."""
     resolve: Resolve = resolve_by_system
     """Resolves a DNS name to IP addresses."""
-    open_board: OpenBoard | None = None
+    open_board: OpenMdns | None = None
     """Starts mDNS, which members use to find each other after their addresses change. If this is None, a member
     with a UDP transport uses the zeroconf package.
     """

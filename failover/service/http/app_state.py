@@ -67,8 +67,8 @@ class AppState:
     def check_capacity(self) -> None:
         """Raise HttpError (503) if the limit on event streams and long polls has been reached."""
         if self.waiting >= WAITING_MAX:
-            words = f"the limit of {WAITING_MAX} concurrent event streams and long polls has been reached"
-            raise HttpError(503, words, RETRY_AFTER)
+            message = f"the limit of {WAITING_MAX} concurrent event streams and long polls has been reached"
+            raise HttpError(503, message, RETRY_AFTER)
 
     @contextmanager
     def counted(self) -> Iterator[None]:
@@ -113,11 +113,11 @@ class AppState:
         key = request.headers.get(b"idempotency-key", b"") if request else b""
         if len(key) > KEY_SIZE_MAX:
             raise HttpError(400, f"Idempotency-Key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
-        asked, kind = once(key, command) if key else command, command[0]
+        payload, kind = once(key, command) if key else command, command[0]
         if kind == DICTIONARY:
-            answer = await self.writes.request(asked)
+            answer = await self.writes.request(payload)
         else:
-            answer = await self.member.request(asked, CLUSTER_TIMEOUT_S)
+            answer = await self.member.request(payload, CLUSTER_TIMEOUT_S)
         if answer[0] == KEY_REUSED:
             raise HttpError(422, "this Idempotency-Key was already used for a different write")
         code, index, rest = read_reply(answer)

@@ -51,9 +51,9 @@ class Connection:
         """Serve requests until the connection ends, then close it."""
         await self._run(self._serve_all)
 
-    async def refuse(self, refusal: HttpError) -> None:
+    async def refuse(self, error: HttpError) -> None:
         """Send an error response without waiting for a request, then close the connection."""
-        await self._run(lambda: self._end_with(refusal))
+        await self._run(lambda: self._end_with(error))
 
     async def _run(self, serve: Callable[[], Awaitable[None]]) -> None:
         with self._scope, suppress(*_DISCONNECTED):
@@ -89,22 +89,22 @@ class Connection:
             return False
         request.client = self._client
         self._set_timeout(RESPONSE_TIMEOUT_S)
-        answer = await self._respond(request)
+        response = await self._respond(request)
         is_head = request.method == "HEAD"
-        if isinstance(answer, Stream):
-            await self._send_stream(answer, without_body=is_head)
+        if isinstance(response, Stream):
+            await self._send_stream(response, without_body=is_head)
             return False
-        if isinstance(answer, ProtocolSwitch):
-            self._takeover = answer
+        if isinstance(response, ProtocolSwitch):
+            self._takeover = response
             return False
-        data = _serialize(answer, is_last=request.is_last, without_body=is_head)
-        if answer.if_undelivered is None:
+        data = _serialize(response, is_last=request.is_last, without_body=is_head)
+        if response.if_undelivered is None:
             await self._client.send(data)
         elif not await self._try_to_deliver(data):
-            await answer.if_undelivered()
+            await response.if_undelivered()
             return False
-        if answer.afterwards is not None:
-            answer.afterwards()
+        if response.afterwards is not None:
+            response.afterwards()
         return not request.is_last
 
     async def _try_to_deliver(self, data: bytes) -> bool:
@@ -135,14 +135,14 @@ class Connection:
             reader.feed_untrusted(data)
         return request
 
-    async def _end_with(self, refusal: HttpError) -> None:
+    async def _end_with(self, error: HttpError) -> None:
         """Send an error response, then discard the client's input for a short time before closing.
 
         Closing immediately could reset the connection before the client has read the response (RFC 9112, section
         9.6).
         """
         self._set_timeout(LINGER_S)
-        await self._client.send(_serialize(refusal.response, is_last=True))
+        await self._client.send(_serialize(error.response, is_last=True))
         if isinstance(self._stream, trio.abc.HalfCloseableStream):
             await self._stream.send_eof()
         while await self._client.receive():
@@ -153,30 +153,30 @@ class Connection:
 
         The response has no length, so closing the connection marks its end.
         """
-        async with aclosing(stream.chunks) as pieces:
+        async with aclosing(stream.chunks) as chunks:
             await self._client.send(_head(200, EVENTS, int(trio.current_time())) + b"connection: close\r\n\r\n")
             if without_body:
                 return
             self._set_timeout(EVENT_TIMEOUT_S)
             with self._client.move_on_at_eof():
-                async for piece in pieces:
-                    await self._client.send(piece)
+                async for chunk in chunks:
+                    await self._client.send(chunk)
                     self._set_timeout(EVENT_TIMEOUT_S)
 
 
-def _serialize(answer: Response, *, is_last: bool, without_body: bool = False) -> bytes:
+def _serialize(response: Response, *, is_last: bool, without_body: bool = False) -> bytes:
     """Serialize a response. Header values need no escaping, because none of them contains user input."""
-    parts = [_head(answer.status, answer.content_type, int(trio.current_time()))]
-    parts += [f"{name}: {value}\r\n".encode("ascii") for name, value in answer.headers]
+    parts = [_head(response.status, response.content_type, int(trio.current_time()))]
+    parts += [f"{name}: {value}\r\n".encode("ascii") for name, value in response.headers]
     # Omit Content-Length for 204 and 304, which never have a body, and for a proxied response that already has the
     # header.
-    if answer.status not in (204, 304) and "content-length" not in dict(answer.headers):
-        parts.append(b"content-length: %d\r\n" % len(answer.body))
+    if response.status not in (204, 304) and "content-length" not in dict(response.headers):
+        parts.append(b"content-length: %d\r\n" % len(response.body))
     if is_last:
         parts.append(b"connection: close\r\n")
     parts.append(b"\r\n")
     if not without_body:
-        parts.append(answer.body)
+        parts.append(response.body)
     return b"".join(parts)
 
 

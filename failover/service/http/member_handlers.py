@@ -107,8 +107,8 @@ def _find_member(app: AppState, text: str) -> failover.MemberId:
         if each.name == text or (len(text) >= 8 and each.member.hex().startswith(text))
     ]
     if len(found) != 1:
-        words = "no member has" if not found else "several members have"
-        raise HttpError(404, f"{words} this name or id; see /status for the list of members")
+        problem = "no member has" if not found else "several members have"
+        raise HttpError(404, f"{problem} this name or id; see /status for the list of members")
     return found[0]
 
 

@@ -26,9 +26,9 @@ class _MemberCollector(Collector):
 
     def collect(self) -> Iterable[Metric]:
         """Yield the current metrics. Called by `prometheus_client`."""
-        served, status, view = self._app, self._app.member.status(), self._app.view
+        app, status, view = self._app, self._app.member.status(), self._app.view
         gauges = {
-            "is_host": ("1 if this member is the host", served.member.is_host),
+            "is_host": ("1 if this member is the host", app.member.is_host),
             "has_host": ("1 if this member knows of a host", status.host is not None),
             "term": ("Current Raft term; increases with each election", status.term),
             "commit_index": ("Index of the last log entry known to be committed", status.commit_index),
@@ -43,13 +43,13 @@ class _MemberCollector(Collector):
             "keys": ("Number of keys in the dictionary", len(view.dictionary)),
             "messages_waiting": ("Number of queued messages waiting for a consumer", view.queue.ready_count),
             "messages_held": ("Number of messages being processed by a consumer", view.queue.held_count),
-            "http_waiting": ("Number of open HTTP event streams and long polls", served.waiting),
+            "http_waiting": ("Number of open HTTP event streams and long polls", app.waiting),
         }
-        for name, (words, value) in gauges.items():
-            yield GaugeMetricFamily(f"failover_{name}", words, float(value))
+        for name, (description, value) in gauges.items():
+            yield GaugeMetricFamily(f"failover_{name}", description, float(value))
         if status.failures_survived is not None:
-            words = "Number of voters that can fail without losing the quorum; reported only by the host"
-            yield GaugeMetricFamily("failover_failures_survived", words, status.failures_survived)
+            description = "Number of voters that can fail without losing the quorum; reported only by the host"
+            yield GaugeMetricFamily("failover_failures_survived", description, status.failures_survived)
         trips = GaugeMetricFamily(
             "failover_round_trip_seconds", "Round-trip time to each member", labels=("member",)
         )
@@ -64,6 +64,6 @@ class _MemberCollector(Collector):
             dropped.add_metric((reason,), count)
         yield dropped
         answers = CounterMetricFamily("failover_http_answers", "HTTP responses sent", labels=("method", "status"))
-        for (method, code), count in served.response_counts.items():
+        for (method, code), count in app.response_counts.items():
             answers.add_metric((method, str(code)), count)
         yield answers

@@ -36,8 +36,8 @@ def _operation(route: Route) -> dict[str, Any]:
         "summary": route.summary,
         "parameters": [
             *(_parameter("path", name, "") for name in parts),
-            *(_parameter("query", name, words) for name, words in route.query),
-            *(_parameter("header", name, words) for name, words in route.headers),
+            *(_parameter("query", name, description) for name, description in route.query),
+            *(_parameter("header", name, description) for name, description in route.headers),
         ],
         "responses": {"2XX": {"description": "Success"}, "default": {"description": "Error, with an explanation"}},
     }

@@ -90,7 +90,7 @@ async def put_message(app: AppState, request: Request, _: str) -> Response:
 async def pop_message(app: AppState, request: Request, path: str) -> Response:
     """Handle `GET /message/{topic}`: remove and return the oldest message."""
     topic = from_path(path, "the topic")
-    _, rest = await _take(app, request, topic, pop(_topic(topic)))
+    _, rest = await _receive_message(app, request, topic, pop(_topic(topic)))
     rest.number_untrusted()
     message = rest.rest()
 
@@ -113,7 +113,7 @@ async def borrow_message(app: AppState, request: Request, path: str) -> Response
     """Handle `POST /message/{topic}`: return the oldest message and hide it for the visibility timeout."""
     topic = from_path(path, "the topic")
     hold_s = request.number("hold", HOLD_S, HOLD_MIN_S, HOLD_MAX_S)
-    receipt, rest = await _take(app, request, topic, receive(_topic(topic), hold_s))
+    receipt, rest = await _receive_message(app, request, topic, receive(_topic(topic), hold_s))
     item = rest.number_untrusted()
 
     async def nack() -> None:
@@ -151,13 +151,13 @@ async def requeue_expired(app: AppState) -> None:
         queue, now = app.view.queue, trio.current_time()
         if queue.time_us != time_seen:
             time_seen, seen_at = queue.time_us, now
-        due = min((taker.until_us for _, taker in queue.takers), default=None)
+        due = min((consumer.until_us for _, consumer in queue.takers), default=None)
         if due is not None and app.member.is_host and time_seen + (now - seen_at) * 1_000_000 > due:
             with suppress(failover.FailoverError):
                 await app.write(number(QUEUE, 1) + encode(TIDY, number(0, 1)))
 
 
-async def _take(app: AppState, request: Request, topic: str, command: bytes) -> tuple[int, Reader]:
+async def _receive_message(app: AppState, request: Request, topic: str, command: bytes) -> tuple[int, Reader]:
     """Receive the oldest message of a topic, waiting for as many seconds as the `wait` query parameter allows.
 
     Returns the receipt, which identifies this delivery when the client acknowledges it, and a reader for the rest
@@ -186,8 +186,8 @@ async def _take(app: AppState, request: Request, topic: str, command: bytes) -> 
             with app.counted(), trio.move_on_at(deadline), request.client.move_on_at_eof():
                 await app.wait_for(view.queue.hub, lambda: app.view.queue.waiting(topic))
         if not app.view.queue.waiting(topic):
-            words = "no message in this topic" if _has_topic(view, topic) else "topic not found"
-            raise HttpError(404, words)
+            problem = "no message in this topic" if _has_topic(view, topic) else "topic not found"
+            raise HttpError(404, problem)
         view = app.view
 
 

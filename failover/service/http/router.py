@@ -55,17 +55,17 @@ class Router:
     async def respond(self, request: Request) -> Response | Stream:
         """Return the response to a request. Exceptions from handlers become error responses."""
         try:
-            answer = await self._dispatch(request)
+            response = await self._dispatch(request)
         except HttpError as refusal:
-            answer = refusal.response
+            response = refusal.response
         except failover.FailoverError as error:
-            answer = to_http_error(error).response
+            response = to_http_error(error).response
         except Exception:  # a failure in one request must not stop the member
             log.exception("unexpected error while handling HTTP %s %s", request.method, request.path[:100])
-            answer = HttpError(500, "internal server error; see the server log").response
+            response = HttpError(500, "internal server error; see the server log").response
         method = request.method if request.method in METHODS else "other"
-        self._app.response_counts[method, answer.status if isinstance(answer, Response) else 200] += 1
-        return answer
+        self._app.response_counts[method, response.status if isinstance(response, Response) else 200] += 1
+        return response
 
     async def _dispatch(self, request: Request) -> Response | Stream:
         if request.method in ("GET", "HEAD") and (page := self._pages.get(request.path)):
@@ -80,6 +80,6 @@ class Router:
 
     async def _counted(self, stream: Stream) -> AsyncGenerator[bytes]:
         with self._app.counted(), suppress(failover.Closed):  # end the stream cleanly when the member stops
-            async with aclosing(stream.chunks) as pieces:
-                async for piece in pieces:
-                    yield piece
+            async with aclosing(stream.chunks) as chunks:
+                async for chunk in chunks:
+                    yield chunk

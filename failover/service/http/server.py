@@ -77,8 +77,8 @@ class ConnectionLimiter:
         """Serve one connection until it closes, or reject it if the limit has been reached."""
         connection = Connection(stream, self._respond)
         if self._count >= self._count_max:
-            words = f"the limit of {self._count_max} concurrent connections has been reached"
-            await connection.refuse(HttpError(503, words, RETRY_AFTER))
+            message = f"the limit of {self._count_max} concurrent connections has been reached"
+            await connection.refuse(HttpError(503, message, RETRY_AFTER))
             return
         self._count += 1
         try:
@@ -95,8 +95,8 @@ async def listen(bind: str, port: int) -> list[trio.SocketListener]:
         return list(await trio.open_tcp_listeners(port, host=None if bind == "::" else bind))
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            words = f"TCP port {port} on {bind} is already in use; choose another port, or 0 for any free port"
-            raise failover.PortInUse(words) from None
+            message = f"TCP port {port} on {bind} is already in use; choose another port, or 0 for any free port"
+            raise failover.PortInUse(message) from None
         raise failover.BadAddress(
             f"cannot listen for HTTP on {bind}, port {port}: {error.strerror or error}"
         ) from None

@@ -146,11 +146,11 @@ class _Mismatch(Exception):
 _CommandStream = Generator[tuple[Command, Context], bytes, None]
 
 
-def _run(one: WorkerProcess, two: WorkerProcess, asking: _CommandStream, *, restores: bool) -> DeterminismReport:
+def _run(one: WorkerProcess, two: WorkerProcess, stream: _CommandStream, *, restores: bool) -> DeterminismReport:
     report = DeterminismReport()
     one.reset()
     two.reset()
-    step = next(asking, None)
+    step = next(stream, None)
     if step is None:
         raise UsageError("commands must contain at least one command")
     while step is not None:
@@ -166,7 +166,7 @@ def _run(one: WorkerProcess, two: WorkerProcess, asking: _CommandStream, *, rest
             one.begin_snapshot(report.commands)
             report.add(_check_restore(report.commands, two))
         try:
-            step = asking.send(reply)
+            step = stream.send(reply)
         except StopIteration:
             step = None
     if restores:
@@ -192,9 +192,9 @@ def _compare(number: int, command: Command, one: WorkerProcess, two: WorkerProce
     return first.reply
 
 
-def _check_restore(number: int, twin: WorkerProcess) -> SnapshotResult:
+def _check_restore(number: int, worker: WorkerProcess) -> SnapshotResult:
     """Check that a snapshot restores to the same digest. The worker continues from the restored state."""
-    copied = twin.restore_from_snapshot()
+    copied = worker.restore_from_snapshot()
     if copied.error:
         raise Violation(f"the snapshot after command {number}: {copied.error}")
     if copied.digest_before != copied.digest_after:
@@ -206,9 +206,9 @@ def _check_restore(number: int, twin: WorkerProcess) -> SnapshotResult:
     return copied
 
 
-def _check_interleaved_snapshot(twin: WorkerProcess) -> SnapshotResult:
+def _check_interleaved_snapshot(worker: WorkerProcess) -> SnapshotResult:
     """Check that a snapshot was not affected by the commands applied while its chunks were being read."""
-    copied = twin.end_snapshot()
+    copied = worker.end_snapshot()
     if copied.error:
         raise Violation(f"the snapshot started after command {copied.begun_after}: {copied.error}")
     if copied.digest_before != copied.digest_after:
@@ -239,14 +239,14 @@ def _replay(commands: list[Command]) -> Generator[Command, bytes, None]:
         yield command
 
 
-def _contexts(commands: Generator[Command, bytes, None], asked: list[Command]) -> _CommandStream:
+def _contexts(commands: Generator[Command, bytes, None], recorded: list[Command]) -> _CommandStream:
     """Yield each command with a realistic `Context`, and record the command in `asked` for a later rerun."""
     time_us, generation = 0, Generation(bytes(16))
     command = next(commands, None)
     for index in _indices():
         if command is None:
             return
-        asked.append(replace(command))
+        recorded.append(replace(command))
         time_us += max(0, round(command.after_s * 1_000_000))
         sender = None if command.sender is None else fake_member_id(command.sender)
         # Imitate a real log, in which the term changes occasionally and internal entries leave gaps in the

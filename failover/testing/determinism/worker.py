@@ -228,11 +228,11 @@ class _PendingSnapshot:
         self._taken: list[bytes] = []
         self._slowest_s = 0.0
         self._error = ""
-        self._pieces: Iterator[bytes] = iter(())
+        self._chunks: Iterator[bytes] = iter(())
         self._digest = b""
         try:
             self._digest = machine.digest()
-            self._pieces = machine.snapshot()
+            self._chunks = machine.snapshot()
         except Exception as error:
             self._error = f"`snapshot` raised {type(error).__name__}: {error}"
         # Read the first chunk now, as a real member does, because a generator captures no state until then.
@@ -242,17 +242,17 @@ class _PendingSnapshot:
         """Read the next chunk. Return False if the snapshot is exhausted or has failed."""
         begun = _processor_time()
         try:
-            piece = next(self._pieces, None)
+            chunk = next(self._chunks, None)
         except Exception as error:
             self._error = f"reading a snapshot chunk raised {type(error).__name__}: {error}"
             return False
         self._slowest_s = max(self._slowest_s, _processor_time() - begun)
-        if piece is None:
+        if chunk is None:
             return False
-        if not isinstance(piece, bytes):
-            self._error = f"snapshot chunks must be bytes, got {_kind(piece)}"
+        if not isinstance(chunk, bytes):
+            self._error = f"snapshot chunks must be bytes, got {_kind(chunk)}"
             return False
-        self._taken.append(piece)
+        self._taken.append(chunk)
         return True
 
     def restored(self, make: Callable[[], StateMachine]) -> tuple[StateMachine | None, SnapshotResult]:
@@ -274,9 +274,9 @@ class _PendingSnapshot:
         return machine, SnapshotResult(self._begun_after, self._digest, digest, len(self._taken), slowest_ms)
 
 
-def _rechunk(pieces: list[bytes]) -> Iterator[bytes]:
+def _rechunk(chunks: list[bytes]) -> Iterator[bytes]:
     """Split the snapshot into different chunks, as a member's disk and network code may do."""
-    data = b"".join(pieces)
+    data = b"".join(chunks)
     step = max(1, min(len(data) // 3 + 1, 60_000))
     return (data[at : at + step] for at in range(0, len(data), step))
 

@@ -69,11 +69,11 @@ class Search:
 
     def run(self) -> bool | None:
         """Return True if a linearization exists, False if none does, or None if the step limit is reached."""
-        place = _SearchNode(0, 0, 0, self.state)
-        seen = {place}
-        stack = [self._next(place)]
+        node = _SearchNode(0, 0, 0, self.state)
+        seen = {node}
+        stack = [self._next(node)]
         path: list[Step] = []
-        while place.low < len(self._certain):
+        while node.low < len(self._certain):
             if self.steps > self._steps_max:
                 return None
             step = next(stack[-1], None)
@@ -83,11 +83,11 @@ class Search:
                     return False
                 path.pop()
             elif step[1] not in seen:
-                place = step[1]
-                seen.add(place)
+                node = step[1]
+                seen.add(node)
                 path.append(step)
-                stack.append(self._next(place))
-        self.order, self.state = [operation for operation, _ in path], place.state
+                stack.append(self._next(node))
+        self.order, self.state = [operation for operation, _ in path], node.state
         return True
 
     def _find_final_read(self) -> Operation | None:
@@ -101,40 +101,40 @@ class Search:
         is_last = all(each.answered_event < certain[-1].invoked_event for each in certain[:-1])
         return certain[-1] if is_last else None
 
-    def _next(self, place: _SearchNode) -> Iterator[Step]:
+    def _next(self, node: _SearchNode) -> Iterator[Step]:
         """Yield the operations that can be linearized next, most likely first."""
-        limit, due = self._due(place)
-        if self._is_dead_end(place, due):
+        limit, due = self._due(node)
+        if self._is_dead_end(node, due):
             return
         steps = []
         for number in due:
             each = self._certain[number]
-            state = self._apply(place, each)
+            state = self._apply(node, each)
             if state is None:
                 continue
-            after = place.with_certain(number, state[0])
+            after = node.with_certain(number, state[0])
             if self._model.changes_nothing(each.asked, each.reply):
                 # A read-only operation that is valid here gains nothing from a later position, so linearize it now
                 # and try no other operation at this point.
                 yield each, after
                 return
             steps.append((each, after))
-        claimed, others = self._open_options(place, limit)
-        steps += [step for number in claimed for step in self._option(place, number)]
+        claimed, others = self._open_options(node, limit)
+        steps += [step for number in claimed for step in self._option(node, number)]
         # Try the operations in order of their likely positions, and otherwise in the order of their responses.
         steps.sort(key=lambda step: (self._places.get(step[0].number, math.inf), step[0].answered_event))
         yield from steps
         for number in others:
-            yield from self._option(place, number)
+            yield from self._option(node, number)
 
-    def _due(self, place: _SearchNode) -> tuple[float, list[int]]:
+    def _due(self, node: _SearchNode) -> tuple[float, list[int]]:
         """Return a deadline, and the acknowledged operations that may be linearized next.
 
         The deadline is the earliest response of any acknowledged operation that is not linearized yet. Only
         operations that were invoked before it may come next.
         """
         limit, due = math.inf, []
-        window, number = place.window, place.low
+        window, number = node.window, node.low
         while number < len(self._certain) and self._certain[number].invoked_event < limit:
             if not window & 1:
                 due.append(number)
@@ -142,7 +142,7 @@ class Search:
             window, number = window >> 1, number + 1
         return limit, due
 
-    def _is_dead_end(self, place: _SearchNode, due: list[int]) -> bool:
+    def _is_dead_end(self, node: _SearchNode, due: list[int]) -> bool:
         """Return True if an operation in `due`, or the final read, can no longer return its recorded reply."""
         if self._grows is None:
             return False
@@ -150,11 +150,11 @@ class Search:
         if self._final_read is not None:
             must_follow.append(self._final_read)
         return any(
-            each.reply is not ANY_REPLY and self._grows.is_too_late(place.state, each.asked, each.reply)
+            each.reply is not ANY_REPLY and self._grows.is_too_late(node.state, each.asked, each.reply)
             for each in must_follow
         )
 
-    def _open_options(self, place: _SearchNode, limit: float) -> tuple[Iterable[int], Iterable[int]]:
+    def _open_options(self, node: _SearchNode, limit: float) -> tuple[Iterable[int], Iterable[int]]:
         """Return the operations with an unknown outcome that may be linearized next, in two groups.
 
         The first group has a likely position in the order, and the second does not. These operations have no
@@ -165,7 +165,7 @@ class Search:
         for number, each in enumerate(self._options):
             if each.invoked_event > limit:
                 break
-            if place.options >> number & 1:
+            if node.options >> number & 1:
                 continue
             at = self._places.get(each.number)
             if at is None:
@@ -174,20 +174,20 @@ class Search:
                 claimed[each.asked] = number
         return claimed.values(), others.values()
 
-    def _option(self, place: _SearchNode, number: int) -> Iterator[Step]:
+    def _option(self, node: _SearchNode, number: int) -> Iterator[Step]:
         each = self._options[number]
-        state = self._apply(place, each)
+        state = self._apply(node, each)
         # Skip an operation with an unknown outcome if it would not change the state, since it may be left out.
-        if state is not None and state[0] != place.state:
-            yield each, place.with_option(number, state[0])
+        if state is not None and state[0] != node.state:
+            yield each, node.with_option(number, state[0])
 
-    def _apply(self, place: _SearchNode, each: Operation) -> tuple[Hashable] | None:
+    def _apply(self, node: _SearchNode, each: Operation) -> tuple[Hashable] | None:
         """Apply the operation `each`, and return the new model state as a 1-tuple.
 
         Returns None if the model's reply differs from the recorded reply.
         """
         self.steps += 1
-        state, reply = self._model.apply(place.state, each.asked)
+        state, reply = self._model.apply(node.state, each.asked)
         if each.is_certain and each.reply is not ANY_REPLY and each.reply != reply:
             return None
         return (state,)

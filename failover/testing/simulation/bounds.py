@@ -35,7 +35,7 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
         "early requests": (len(node.server._early), PENDING_MAX),
         "requests in flight on the host": (len(hosting._pending) if hosting else 0, PENDING_MAX + CHANGES_MAX),
         "refusals": (sum(map(len, hosting._refused.values())) if hosting else 0, WINDOW * members),
-        "bytes of idempotency keys": (node.replica.answered_keys.size, KEPT_BYTES_MAX),
+        "bytes of idempotency keys": (node.replica.idempotency_table.size, KEPT_BYTES_MAX),
         "membership changes": (len(changes._changes) if changes else 0, CHANGES_MAX),
         "events": (len(node.context.events._events), EVENTS_MAX + SLACK),
         "digests": (len(node.divergence._digests), DIGESTS_KEPT),
@@ -46,13 +46,13 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
             (CHANNELS_MAX + PROVISIONAL_MAX) * (members + JOINERS_MAX),
         ),
         "attempts": (len(context.attempts), SLACK * (members + JOINERS_MAX)),
-        "sessions": (len(node.replica.answered_requests._sessions), members),
+        "sessions": (len(node.replica.client_sessions._sessions), members),
         "heartbeat rounds": (
             len(core._leader_role.lease._sent) if core._leader_role else 0,
             ROUNDS_KEPT,
         ),
     }
-    for session in node.replica.answered_requests._sessions.values():
+    for session in node.replica.client_sessions._sessions.values():
         found[f"replies of session {session.session}"] = (len(session.replies), WINDOW + 1)
     applied_ahead = core.log.last_index - core.applied_index
     found["applied entries in memory"] = (

@@ -147,11 +147,11 @@ class Computer:
             return f"{self} is {'no longer a member' if self.is_gone else 'off'}"
         if process.node is None:
             return f"{self} is opening"
-        core, tenure = core_of(process.node), process.node.server.session
+        core, session = core_of(process.node), process.node.server.session
         return (
             f"{self} {'up' if process.is_running else 'paused'} {core.role.value} term {core.term} "
             f"log {core.log.base_index}..{core.log.last_index} commit {core.commit_index} "
-            f"applied {core.applied_index} {'hosts' if tenure is not None else ''}"
+            f"applied {core.applied_index} {'hosts' if session is not None else ''}"
         )
 
     def ended(self, error: BaseException | None) -> None:
@@ -198,12 +198,12 @@ class MemberProcess(Process):
 
     async def main(self) -> None:
         """Open the member and run the `play` function until the member is closed or stops."""
-        computer, program, dice = self.computer, self.computer.program, self.world.rng
+        computer, program, rng = self.computer, self.computer.program, self.world.rng
         surroundings = Surroundings(
             clock=self.clock.now,
             unix_time=lambda: UNIX_EPOCH_S + self.world.true_time() + computer.wall_clock_error_s,
-            dice=dice.random,
-            entropy=dice.randbytes,
+            dice=rng.random,
+            entropy=rng.randbytes,
             open_writer=self.open_writer,
             look_at_computer=self._sample_system,
             open_board=None if self.world.lan is None else self.world.lan.open_for(computer.number),

@@ -102,28 +102,28 @@ class Workload:
     """The probability that a host's server function is slow to exit after it is canceled."""
 
     @classmethod
-    def draw(cls, dice: Random) -> Workload:
+    def draw(cls, rng: Random) -> Workload:
         """Return randomly chosen workload parameters."""
         return cls(
-            every_s=dice.choice((0.2, 0.5, 2.0)),
-            concurrency=dice.choice((1, 1, 4)),
-            size_max=dice.choice((64, 64, 4_000)),
-            refused=dice.choice((0.0, 0.1)),
-            fails=dice.choice((0.0, 0.0, 0.3)),
-            lingers=dice.choice((0.0, 0.3)),
+            every_s=rng.choice((0.2, 0.5, 2.0)),
+            concurrency=rng.choice((1, 1, 4)),
+            size_max=rng.choice((64, 64, 4_000)),
+            refused=rng.choice((0.0, 0.1)),
+            fails=rng.choice((0.0, 0.0, 0.3)),
+            lingers=rng.choice((0.0, 0.3)),
         )
 
 
 class ExampleGame:
     """Drives the workload on every member and records all operations in a `History`."""
 
-    def __init__(self, habits: Workload | None = None) -> None:
+    def __init__(self, workload: Workload | None = None) -> None:
         self.history = History()
         self.world: World | None = None
         """The simulation that the game runs in. Must be set before the first member starts."""
         self.is_fault_free = False
         """If True, the server function stops injecting refusals, failures and delays."""
-        self._workload = habits or Workload()
+        self._workload = workload or Workload()
         self._number = 0
         self._unresolved: dict[MemberId, dict[bytes, tuple[int, bytes]]] = {}
         """Each member's requests whose outcome is unknown, as idempotency key -> (operation number, item).
@@ -133,25 +133,25 @@ class ExampleGame:
 
     async def serve(self, host: Host) -> None:
         """Run the server function: propose the members' requests, and periodically read and append items."""
-        dice, habits = Random(host.id + host.epoch.term.to_bytes(8, "big")), self._workload
-        fails = not self.is_fault_free and dice.random() < habits.fails
+        rng, workload = Random(host.id + host.epoch.term.to_bytes(8, "big")), self._workload
+        fails = not self.is_fault_free and rng.random() < workload.fails
         try:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._read_on_host, host)
                 nursery.start_soon(self._tick, host)
-                if fails and dice.random() < 0.5:
-                    nursery.start_soon(self._fail, dice.uniform(0.0, FAILS_WITHIN_S))
+                if fails and rng.random() < 0.5:
+                    nursery.start_soon(self._fail, rng.uniform(0.0, FAILS_WITHIN_S))
                     fails = False
-                await self._take_requests(host, dice, dice.randrange(30) if fails else None)
+                await self._take_requests(host, rng, rng.randrange(30) if fails else None)
         finally:
-            if not self.is_fault_free and dice.random() < habits.lingers:
+            if not self.is_fault_free and rng.random() < workload.lingers:
                 with trio.CancelScope(shield=True):
-                    await trio.sleep(dice.choice((0.01, 0.1, 1.0)))
+                    await trio.sleep(rng.choice((0.01, 0.1, 1.0)))
 
-    async def _take_requests(self, host: Host, dice: Random, hangs_after: int | None) -> None:
+    async def _take_requests(self, host: Host, rng: Random, hangs_after: int | None) -> None:
         taken = 0
         async for request in host.requests():
-            if not self.is_fault_free and dice.random() < self._workload.refused:
+            if not self.is_fault_free and rng.random() < self._workload.refused:
                 request.refuse("refused at random by the simulation")
             else:
                 await request.propose()
@@ -187,7 +187,7 @@ class ExampleGame:
             number = self._begin("host", Append(item := self._new_item()))
             await self._record_outcome(number, partial(host.commit, item))
 
-    async def play(self, member: Member, dice: Random) -> None:
+    async def play(self, member: Member, rng: Random) -> None:
         """Run the client tasks of one member."""
         name = member.status().name
         async with trio.open_nursery() as nursery:
@@ -195,7 +195,7 @@ class ExampleGame:
                 self._count("asked again after a restart")
                 nursery.start_soon(self._retry_until_resolved, member, key)
             for number in range(self._workload.concurrency):
-                nursery.start_soon(self._run_client, member, f"{name}/{number}", dice)
+                nursery.start_soon(self._run_client, member, f"{name}/{number}", rng)
 
     async def put(self, member: Member) -> None:
         """Append one item through `member` and record the outcome in the history.
@@ -206,20 +206,20 @@ class ExampleGame:
         number = self._begin("at the end", Append(item := self._new_item()))
         await self._record_outcome(number, partial(member.request, item, timeout=5.0), reraise=True)
 
-    async def _run_client(self, member: Member, name: str, dice: Random) -> None:
+    async def _run_client(self, member: Member, name: str, rng: Random) -> None:
         while True:
-            await trio.sleep(dice.expovariate(1 / self._workload.every_s))
-            if dice.random() < READ_FRACTION:
+            await trio.sleep(rng.expovariate(1 / self._workload.every_s))
+            if rng.random() < READ_FRACTION:
                 await self._read(name, member)
-            elif dice.random() < self._workload.keyed:
-                number = self._begin(name, Append(item := self._new_item(dice.randrange(self._workload.size_max))))
+            elif rng.random() < self._workload.keyed:
+                number = self._begin(name, Append(item := self._new_item(rng.randrange(self._workload.size_max))))
                 key = member.new_key()
                 self._unresolved.setdefault(member.id, {})[key] = number, item
                 await self._retry_until_resolved(member, key)
             else:
-                number = self._begin(name, Append(item := self._new_item(dice.randrange(self._workload.size_max))))
+                number = self._begin(name, Append(item := self._new_item(rng.randrange(self._workload.size_max))))
                 await self._record_outcome(
-                    number, partial(member.request, item, timeout=dice.choice((1.0, 5.0, 30.0)))
+                    number, partial(member.request, item, timeout=rng.choice((1.0, 5.0, 30.0)))
                 )
 
     async def _retry_until_resolved(self, member: Member, key: bytes) -> None:

@@ -95,25 +95,25 @@ class Observer:
         if process.sends_exit_notice and process.node is not None:
             self.promises.on_exit_notice(process.node.context.me)
 
-    def _before(self, process: MemberProcess, part: object, name: str, look: Callable[..., None]) -> None:
+    def _before(self, process: MemberProcess, part: object, name: str, hook: Callable[..., None]) -> None:
         call = getattr(part, name)
 
         def looked_at(*arguments: Any, **options: Any) -> Any:
             if process.is_alive:
                 with self.world.capture_violations():
-                    look(*arguments, **options)
+                    hook(*arguments, **options)
             return call(*arguments, **options)
 
         setattr(part, name, looked_at)
 
-    def _after(self, process: MemberProcess, part: object, name: str, look: Callable[..., None]) -> None:
+    def _after(self, process: MemberProcess, part: object, name: str, hook: Callable[..., None]) -> None:
         call = getattr(part, name)
 
         def looked_at(*arguments: Any, **options: Any) -> Any:
             result = call(*arguments, **options)
             if process.is_alive:
                 with self.world.capture_violations():
-                    look(result, *arguments, **options)
+                    hook(result, *arguments, **options)
             return result
 
         setattr(part, name, looked_at)
@@ -182,15 +182,15 @@ class Observer:
     def check_single_host(self) -> None:
         """Check that at most one member, paused or not, considers itself the host by its own clock."""
         self.one_host_session.run(
-            (process.node.context.me, tenure.epoch)
-            for process, tenure in self._host_sessions.items()
-            if process.node is not None and tenure.is_running()
+            (process.node.context.me, session.epoch)
+            for process, session in self._host_sessions.items()
+            if process.node is not None and session.is_running()
         )
 
     def host(self) -> MemberProcess | None:
         """Return the process that is currently host, or None if there is no host or it is paused."""
-        for process, tenure in self._host_sessions.items():
-            if process.is_running and tenure.is_running():
+        for process, session in self._host_sessions.items():
+            if process.is_running and session.is_running():
                 return process
         return None
 
@@ -208,8 +208,8 @@ class Observer:
 
     def _proposed(self, process: MemberProcess, node: Components, index: LogIndex | None) -> None:
         """Check that the host accepted a proposal only under a valid lease. `index` is None for a rejection."""
-        tenure = node.server.session
-        if index is not None and tenure is not None and not tenure.is_running():
+        session = node.server.session
+        if index is not None and session is not None and not session.is_running():
             raise Violation(f"{process.computer} accepted a command after its lease expired")
         self.check_single_host()
 
@@ -217,8 +217,8 @@ class Observer:
         if process.is_alive:
             with self.world.capture_violations():
                 event = node.context.events._events[-1]
-                tenure = node.server.session
-                order.on_event(event, tenure.epoch if tenure is not None and tenure.is_running() else None)
+                session = node.server.session
+                order.on_event(event, session.epoch if session is not None and session.is_running() else None)
                 self._record_event(process, event)
 
     def _record_event(self, process: MemberProcess, event: Event) -> None:

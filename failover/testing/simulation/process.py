@@ -249,7 +249,7 @@ class Process:
             return InlineWriter(storage, stored)
         self._writer = SimulatedWriter(
             time=self.world.time,
-            dice=self.world.rng,
+            rng=self.world.rng,
             disk=self._disk,
             mounted=self.mounted,
             takes_s=self._disk_s,

@@ -36,7 +36,7 @@ class SimulatedLan:
     def carry(self, sender: SimulatedBoard, reader: SimulatedBoard) -> None:
         """Deliver the sender's current record to the reader, unless their link is cut."""
         if (sender.computer, reader.computer) not in self._network.cut:
-            reader.heard = [*reader.heard, sender.note][-DISCOVERED_MAX:]
+            reader.received = [*reader.received, sender.note][-DISCOVERED_MAX:]
 
 
 class SimulatedBoard:
@@ -45,7 +45,7 @@ class SimulatedBoard:
     def __init__(self, lan: SimulatedLan, computer: int) -> None:
         self.computer = computer
         self.note: TxtRecord = {}
-        self.heard: list[TxtRecord] = []
+        self.received: list[TxtRecord] = []
         self.counters: Counter[str] = Counter()
         self._lan = lan
 
@@ -58,7 +58,7 @@ class SimulatedBoard:
 
     def take(self) -> list[TxtRecord]:
         """Return the records received since the last call."""
-        taken, self.heard = self.heard, []
+        taken, self.received = self.received, []
         return taken
 
     async def aclose(self) -> None:

@@ -54,7 +54,7 @@ class Link:
 class Network:
     """Delivers datagrams between simulated computers, which are identified by number."""
 
-    def __init__(self, time: VirtualTime, dice: Random, link: Link, happened: Counter[str], seed: str) -> None:
+    def __init__(self, time: VirtualTime, rng: Random, link: Link, happened: Counter[str], seed: str) -> None:
         self.link = link
         """The default latency, loss and duplication, used for every link that has no override in `slow`."""
         self.slow: dict[tuple[int, int], Link] = {}
@@ -63,7 +63,7 @@ class Network:
         """The (source, destination) links that drop all datagrams."""
         self.carried = 0
         self._time = time
-        self._rng = dice
+        self._rng = rng
         self._happened = happened
         self._sockets: dict[Address, Socket] = {}
         self._next_ip = 0
@@ -98,33 +98,33 @@ class Network:
         """Send a datagram across the network, where it may be delayed, duplicated or lost."""
         if len(data) > RELAYING_SIZE_MAX:
             raise Violation(f"a datagram of {len(data)} bytes exceeds the limit of {RELAYING_SIZE_MAX}")
-        place = self._sockets.get(target)
-        if place is None:
+        receiver = self._sockets.get(target)
+        if receiver is None:
             return
-        way = (sender.computer, place.computer)
-        if way in self.cut:
+        route = (sender.computer, receiver.computer)
+        if route in self.cut:
             return
-        link = self.slow.get(way, self.link) if self.slow else self.link
-        dice = self._rng.random
+        link = self.slow.get(route, self.link) if self.slow else self.link
+        random = self._rng.random
         copies = 1
-        if link.double and dice() < link.double:
+        if link.double and random() < link.double:
             self._happened["doubled"] += 1
             copies = 2
         for _ in range(copies):
-            if link.loss and dice() < link.loss:
+            if link.loss and random() < link.loss:
                 self._happened["lost"] += 1
                 continue
             low, high = link.delay_s
-            delay = low + (high - low) * dice()
-            if link.late and dice() < link.late:
+            delay = low + (high - low) * random()
+            if link.late and random() < link.late:
                 self._happened["late"] += 1
-                delay += link.late_s * dice()
+                delay += link.late_s * random()
             self.carried += 1
             deliver: Action = partial(self._arrive, data, sender.public_address, target)
             if link.profile:
                 # Apply the random delay before the datagram crosses the computers' access links. If it came
                 # afterward, it would reorder the burst of datagrams that an access link releases after a stall.
-                deliver = partial(self._cross, place.computer, link.profile, "received", deliver)
+                deliver = partial(self._cross, receiver.computer, link.profile, "received", deliver)
                 deliver = partial(self._cross, sender.computer, link.profile, "sent", deliver)
             self._time.after(delay, deliver)
 
@@ -140,8 +140,8 @@ class Network:
             self._time.at(exits_at, then)
 
     def _arrive(self, data: bytes, source: Address, target: Address) -> None:
-        place = self._sockets.get(target)
-        if place is not None and not place.arrive(data, source):
+        receiver = self._sockets.get(target)
+        if receiver is not None and not receiver.arrive(data, source):
             self._happened["receive buffer full"] += 1
 
 

@@ -30,7 +30,7 @@ class SimulatedWriter:
         self,
         *,
         time: VirtualTime,
-        dice: Random,
+        rng: Random,
         disk: SimulatedDisk,
         mounted: MountedStorage,
         takes_s: tuple[float, float],
@@ -41,12 +41,12 @@ class SimulatedWriter:
         troubled: OnStorageError,
     ) -> None:
         self.stored_number = 0
-        self._time, self._rng = time, dice
+        self._time, self._rng = time, rng
         self._disk, self._mounted = disk, mounted
         self._takes_s = takes_s
         self._call = call
         self._happened = happened
-        self._stored, self._failed, self._troubled = stored, failed, troubled
+        self._stored, self._failed, self._on_storage_error = stored, failed, troubled
         self._queue: deque[Write | tuple[Job, Done]] = deque()
         self._batch: tuple[Write, ...] = ()
         """The writes in the transaction that is in progress."""
@@ -149,7 +149,7 @@ class SimulatedWriter:
 
         def tell() -> None:
             self._idle.set()  # wake `close`, which must not wait for a full disk to recover
-            self._troubled(why)
+            self._on_storage_error(why)
 
         self._call(tell)
 
@@ -160,7 +160,7 @@ class SimulatedWriter:
 
         def tell() -> None:
             if was_refused:
-                self._troubled("")
+                self._on_storage_error("")
             try:
                 if job is not None:
                     job[1](result)

@@ -94,20 +94,20 @@ class ClusterTrial:
         trace: Callable[[str], None] | None = None,
     ) -> None:
         self._seed = seed
-        dice = random.Random(f"stack plan {seed}")
+        rng = random.Random(f"stack plan {seed}")
         self.faults = faults or Faults.draw(seed)
-        self.members = members or dice.choice((1, 2, 3, 3, 3, 4, 5, 5, 6))
+        self.members = members or rng.choice((1, 2, 3, 3, 3, 4, 5, 5, 6))
         self._has_witness = draws_witness(seed, self.members) if witness is None and program is None else witness
         self._fault_phase_s = stormy_s
         self._settle = settle
         self._game: ExampleGame | None = None
         if program is None:
-            self._game = ExampleGame(Workload.draw(dice))
+            self._game = ExampleGame(Workload.draw(rng))
             program = Program(
                 machine=ItemList,
-                serve=self._game.serve if dice.random() < 0.8 else None,
+                serve=self._game.serve if rng.random() < 0.8 else None,
                 play=self._game.play,
-                settings=draw_settings(dice, self.faults.link),
+                settings=draw_settings(rng, self.faults.link),
             )
         self.simulation = SimulatedCluster(
             seed,
@@ -135,13 +135,13 @@ class ClusterTrial:
             agreed_s = self._agree(healthy)
             if self._settle is not None:
                 self._settle(world)
-            looks = world.observer
+            observer = world.observer
             outcome = TrialResult(
                 # Include the next random number in the checksum, so that any difference in RNG use changes it.
-                zlib.crc32(f"{looks.digest} {world.rng.random()}".encode()),
+                zlib.crc32(f"{observer.digest} {world.rng.random()}".encode()),
                 world.time.now,
-                looks.one_host_session.tenures,
-                len(looks.one_history.committed),
+                observer.one_host_session.tenures,
+                len(observer.one_history.committed),
                 elected_s,
                 agreed_s,
                 world.happened,
@@ -153,11 +153,11 @@ class ClusterTrial:
     def _begin(self) -> None:
         """Create the cluster and join the other members over a fault-free network."""
         world, faults = self.simulation, self.faults
-        dice = random.Random(f"stack disks {self._seed}")
+        rng = random.Random(f"stack disks {self._seed}")
         for _ in range(self.members):
-            world.add_computer(has_file=dice.random() < faults.files, disk_s=faults.disk_s)
+            world.add_computer(has_file=rng.random() < faults.files, disk_s=faults.disk_s)
         if self._has_witness:
-            world.add_computer(has_file=dice.random() < faults.files, disk_s=faults.disk_s, is_witness=True)
+            world.add_computer(has_file=rng.random() < faults.files, disk_s=faults.disk_s, is_witness=True)
             world.happened["witnessed"] += 1
         world.network.link = Link()
         world.create_cluster()
@@ -211,12 +211,12 @@ class ClusterTrial:
 
     def _choose(self) -> list[Computer]:
         """Choose a random set of computers that, by Raft's guarantees, is able to elect a leader on its own."""
-        world, dice = self.simulation, random.Random(f"stack healthy {self._seed}")
+        world, rng = self.simulation, random.Random(f"stack healthy {self._seed}")
         committed = world.observer.one_history.membership
         assert committed is not None
         members = [c for c in world.computers if c.member in committed.members]
         for _ in range(50):
-            chosen = dice.sample(members, dice.randint(1, len(members)))
+            chosen = rng.sample(members, rng.randint(1, len(members)))
             if is_quorum(chosen, committed) and is_quorum(chosen, newest_membership(chosen)):
                 return chosen
         return members
@@ -293,18 +293,18 @@ RACE = Timing(
 """Timing with fast elections and long leases, so that any vote that breaks a promise produces two hosts."""
 
 
-def draw_settings(dice: random.Random, link: Link) -> Settings:
+def draw_settings(rng: random.Random, link: Link) -> Settings:
     """Return random settings, biased toward frequent snapshots and frequent digest comparisons."""
-    timing = dice.choice((Settings(), Settings.wired() if link.delay_s[0] < 0.02 else Settings.internet())).timing
-    if link.delay_s[1] < 0.02 and dice.random() < 0.25:
+    timing = rng.choice((Settings(), Settings.wired() if link.delay_s[0] < 0.02 else Settings.internet())).timing
+    if link.delay_s[1] < 0.02 and rng.random() < 0.25:
         timing = RACE
-    if dice.random() < 0.7:
-        timing = replace(timing, snapshot_entries=dice.choice((30, 100)), kept_entries=dice.choice((0, 5, 30)))
+    if rng.random() < 0.7:
+        timing = replace(timing, snapshot_entries=rng.choice((30, 100)), kept_entries=rng.choice((0, 5, 30)))
     return Settings(
         timing=timing,
         serve_back_off_s=0.5,
-        digest_every=dice.choice((4, 256)),
-        reads=dice.choice(("lease", "lease", "quorum")),
+        digest_every=rng.choice((4, 256)),
+        reads=rng.choice(("lease", "lease", "quorum")),
     )
 
 
@@ -339,7 +339,7 @@ def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
         return (other.address,)  # the member is still opening, so assume that it will find its peer
     peer = one.process.node.engine._peers._members.get(other.member)
     noted = [
-        info.parsed_addresses() for info in one.process.node.opened.known.members if info.member == other.member
+        info.parsed_addresses() for info in one.process.node.startup.known.members if info.member == other.member
     ]
     if peer is None:
         return ()

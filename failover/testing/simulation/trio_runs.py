@@ -50,7 +50,7 @@ def check_trio() -> None:
 
 
 @contextmanager
-def deterministic_runs(dice: Random) -> Iterator[Callable[[], bool]]:
+def deterministic_runs(rng: Random) -> Iterator[Callable[[], bool]]:
     """Prepare this thread to run trio in guest mode with a seeded task order.
 
     Yields a function that returns True once Ctrl+C has been pressed.
@@ -68,7 +68,7 @@ def deterministic_runs(dice: Random) -> Iterator[Callable[[], bool]]:
     is_main = threading.current_thread() is threading.main_thread()
     handler = signal.getsignal(signal.SIGINT) if is_main else None
     context.clear()  # hide the caller's own trio run, if any, from the simulated ones
-    _set_scheduling(True, dice)
+    _set_scheduling(True, rng)
     if is_main:
         signal.signal(signal.SIGINT, interrupt)
     try:
@@ -81,9 +81,9 @@ def deterministic_runs(dice: Random) -> Iterator[Callable[[], bool]]:
         context.update(outer)
 
 
-def _set_scheduling(is_deterministic: bool, dice: Random) -> None:
+def _set_scheduling(is_deterministic: bool, rng: Random) -> None:
     trio_run._ALLOW_DETERMINISTIC_SCHEDULING = is_deterministic  # type: ignore[misc]
-    trio_run._r = dice
+    trio_run._r = rng
 
 
 class _GuestClock(trio.abc.Clock):

@@ -164,7 +164,7 @@ def watch(hints, *, own=None, looks=(), round_trips=()):
         await trio.lowlevel.checkpoint()
         return remaining.pop(0) if len(remaining) > 1 else remaining[0]
 
-    return FitnessWatch(own=own, look=look, round_trips_s=lambda: round_trips, set_hint=hints.append)
+    return FitnessWatch(custom=own, sample=look, round_trips_s=lambda: round_trips, set_score=hints.append)
 
 
 @pytest.mark.trio(run=in_virtual_time)

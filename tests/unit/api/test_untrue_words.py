@@ -126,11 +126,11 @@ async def test_a_ticket_holder_cannot_supersede_a_generation(world):
     stranger = Peers(
         private_key=os.urandom(32), cluster=ticket.cluster, name="stranger", incarnation=5, previous_incarnation=0,
         secrets=Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key)), codec=WIRE, transmit=line.send,
-        entropy=os.urandom, addresses=(line.address,), guest_kinds=JOINER_KINDS,
+        entropy=os.urandom, addresses=(line.address,), join_kinds=JOINER_KINDS,
     )  # fmt: skip
     contact = next(each for each in ticket.contacts if each.member == second.member.id)
     invite = (ticket.invite_id, ticket.invite_secret)
-    stranger.connect_as_guest(contact.member, contact.addresses, invite, trio.current_time())
+    stranger.connect_as_joiner(contact.member, contact.addresses, invite, trio.current_time())
 
     async def speak():
         while True:
@@ -146,7 +146,7 @@ async def test_a_ticket_holder_cannot_supersede_a_generation(world):
         ours = second.member.status().generation
         long = Ancestor(ours, LogIndex(2**62), (TermEnd(Term(2**62), LogIndex(2**62)),))
         later = Ancestor(failover.Generation(b"F" * 16), LogIndex(9), ())
-        stranger.send_as_guest(contact.member, Lineage((later, long), True), trio.current_time())
+        stranger.send_as_joiner(contact.member, Lineage((later, long), True), trio.current_time())
         await trio.sleep(5.0)
         nursery.cancel_scope.cancel()
     assert second.events(failover.GenerationMet, failover.Stopped) == []

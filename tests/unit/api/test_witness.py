@@ -287,6 +287,6 @@ async def test_a_witness_stores_no_replies(world):
     await witness.close()
     again = await world.open(is_witness=True, storage=storage, settings=SHORT_LOGS)
     for player in (witness, again):
-        table = player.member._member._parts.replica.answered_requests._sessions
+        table = player.member._member._parts.replica.client_sessions._sessions
         replies = [reply for session in table.values() for reply in session.replies.values()]
         assert replies and set(replies) <= {b"", b"done", b"admitted"}

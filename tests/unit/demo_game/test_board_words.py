@@ -26,7 +26,7 @@ def mine() -> Table:
 
 def words(table: Table, learned: int = HAS_ENDED, *, has_chosen: bool = False, place: int = 0) -> str:
     given = advice.advice(table, place, learned, has_chosen=has_chosen)
-    return given.words if given is not None else ""
+    return given.text if given is not None else ""
 
 
 def test_three_hints_are_shown_in_order_and_only_once(mine: Table) -> None:

@@ -39,8 +39,6 @@ def test_all_text_has_enough_contrast(show: Callable[[Game], None], tmp_path: Pa
     page = game.page(FrameContext(1280.0, 720.0, lambda text, size, bold: len(text) * size * 0.56))
     # Content under an overlay is dimmed and not meant to be read.
     weak = [
-        (text.words, ratio)
-        for text, ratio in contrasts(page, OVERLAY_LAYERS * len(game.overlays))
-        if ratio < LEAST
+        (text.text, ratio) for text, ratio in contrasts(page, OVERLAY_LAYERS * len(game.overlays)) if ratio < LEAST
     ]
     assert not weak

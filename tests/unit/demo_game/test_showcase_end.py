@@ -90,7 +90,7 @@ def test_replaying_journaled_commands_reproduces_the_digests(tmp_path: Path) -> 
     players = Players(tmp_path, 3, "small", time.monotonic() + 5)
     players.records["Ada"] = []
     for record in read(tmp_path / "journal"):
-        players._note(_Process("Ada", [], tmp_path, tmp_path), record)
+        players._add_record(_Process("Ada", [], tmp_path, tmp_path), record)
     assert players.table == machine.view() and players.table.host == ada
     assert players.replay_agrees()
 

@@ -81,7 +81,7 @@ def shown(facts: Overview, width: float = 1280.0, height: float = 720.0) -> Page
 
 
 def words(page: Page) -> list[str]:
-    return [item.words for item in page.items if isinstance(item, Text)]
+    return [item.text for item in page.items if isinstance(item, Text)]
 
 
 @pytest.mark.parametrize("size", [(1280.0, 720.0), (1280.0, 960.0), (1706.0, 720.0)])

@@ -33,7 +33,7 @@ def left(saved: Saved, name: str, words: str, *people: str) -> Path:
 
 
 def words_on(desk: Desk) -> list[str]:
-    return [item.words for item in desk.page().items if hasattr(item, "words")]
+    return [item.text for item in desk.page().items if hasattr(item, "text")]
 
 
 def test_menu_offers_each_game_in_progress_with_its_players_and_round(desk: Desk) -> None:
@@ -101,7 +101,7 @@ def test_mistyped_code_stays_in_its_field_with_the_error_below(desk: Desk) -> No
     desk.game.show(Menu(desk.game, "No game matches that code."))
     assert desk.game.screen.fields["ticket"].text == "K7QF-3MDB"
     page = desk.page()
-    [error] = [item for item in page.items if getattr(item, "words", "") == "No game matches that code."]
+    [error] = [item for item in page.items if getattr(item, "text", "") == "No game matches that code."]
     line = page.box_of("ticket")
     assert line.x <= error.x <= line.right and line.bottom < error.y < line.bottom + 40
 

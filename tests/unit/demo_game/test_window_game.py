@@ -212,7 +212,7 @@ def test_long_ticket_is_pasted_in_full_and_its_end_stays_visible(desk: Desk) -> 
     desk.clipboard = "failover1-" + "k7qf3mda" * 60
     desk.game.key("v", control=True)
     assert desk.game.screen.fields["ticket"].text == desk.clipboard
-    texts = [item.words for item in desk.page().items if hasattr(item, "words")]
+    texts = [item.text for item in desk.page().items if hasattr(item, "text")]
     assert any(words and desk.clipboard.endswith(words) and len(words) > 20 for words in texts)
 
 
@@ -244,7 +244,7 @@ def test_toasts_do_not_cover_the_map(desk: Desk) -> None:
     assert isinstance(board, Board) and board.chart is not None
     desk.game.toast("An attack needs at least two dice.")
     page = desk.page()
-    [told] = [item for item in page.items if getattr(item, "words", "").startswith("An attack needs")]
+    [told] = [item for item in page.items if getattr(item, "text", "").startswith("An attack needs")]
     lowest = max(board.chart.middle(cell)[1] for cell, here in enumerate(board.chart.land.cells) if here >= 0)
     assert told.y - told.size > lowest + board.chart.radius
 

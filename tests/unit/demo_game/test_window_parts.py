@@ -72,9 +72,9 @@ def test_text_is_truncated_to_its_allotted_width() -> None:
     page = Page(LOOK)
     for room in (8.0, 40.0, 90.0, 300.0):
         page.write("Wilhelmina Aurelia von Württemberg", 0, 0, room=room, bold=True)
-    texts = [item for item in page.items if hasattr(item, "words")]
-    assert all(measure(t.words, t.size, t.bold) <= t.room for t in texts)
-    assert len(texts) == 3 and texts[-1].words.startswith("Wilhelmina") and texts[0].words == "Wil…"
+    texts = [item for item in page.items if hasattr(item, "text")]
+    assert all(measure(t.text, t.size, t.bold) <= t.room for t in texts)
+    assert len(texts) == 3 and texts[-1].text.startswith("Wilhelmina") and texts[0].text == "Wil…"
 
 
 def test_names_are_shortened_to_fit_but_the_message_is_not() -> None:
@@ -98,7 +98,7 @@ def test_text_wraps_between_words_and_splits_overlong_words() -> None:
 def test_overflowing_paragraph_ends_with_an_ellipsis() -> None:
     page = Page(LOOK)
     page.paragraph("one two three four five six seven eight nine ten", Box(0, 0, 100, 48), 16.0)
-    texts = [item.words for item in page.items if hasattr(item, "words")]
+    texts = [item.text for item in page.items if hasattr(item, "text")]
     assert len(texts) == 2 and texts[-1].endswith("…")
 
 
@@ -295,12 +295,12 @@ def test_banner_shows_old_host_new_host_duration_and_same_dice() -> None:
     story.on_table(before, 9.0)
     story.on_event(host_changed(), before, 10.0)
     first = story.banner(10.0, before)
-    assert first is not None and first.words == "Björn timed out. Ada is now the host (84 ms).", (
+    assert first is not None and first.text == "Björn timed out. Ada is now the host (84 ms).", (
         "the dice are not known yet"
     )
     story.on_table(after, 10.01)
     shown = story.banner(10.02, after)
-    assert shown is not None and (shown.tone, shown.words) == (
+    assert shown is not None and (shown.tone, shown.text) == (
         "moved",
         "Björn timed out. Ada is now the host (84 ms). Same dice.",
     )
@@ -322,10 +322,10 @@ def test_banner_refers_to_the_local_player_as_you() -> None:
         story.on_table(before, 9.0)
         story.on_event(host_changed(cause=cause), before, 10.0)
         story.on_table(after, 10.01)
-        assert story.migration_banner(story.recent[-1], after).words == words
+        assert story.migration_banner(story.recent[-1], after).text == words
         story._last_host = b""
     story.me = member_id(1)
-    told = story.migration_banner(story.recent[-1], after).words
+    told = story.migration_banner(story.recent[-1], after).text
     assert told == "You handed over. Ada is now the host (84 ms). Same dice."
 
 
@@ -336,7 +336,7 @@ def test_short_lived_host_is_not_shown_as_the_new_host() -> None:
     story.on_event(replace(host_changed(), host=member_id(2)), before, 10.0)
     story.on_table(after, 10.01)  # Ada's command is the first to be applied
     assert (
-        story.migration_banner(story.recent[-1], after).words
+        story.migration_banner(story.recent[-1], after).text
         == "Björn timed out. Ada is now the host (84 ms). Same dice."
     )
 
@@ -361,7 +361,7 @@ def test_banner_omits_same_dice_if_the_seed_changed() -> None:
     story.on_event(host_changed(), before, 10.0)
     story.on_table(replace(after, position=forged), 10.1)
     shown = story.banner(10.2, after)
-    assert shown is not None and not shown.words.endswith("Same dice.")
+    assert shown is not None and not shown.text.endswith("Same dice.")
 
 
 def test_consecutive_migrations_each_name_their_own_hosts() -> None:
@@ -377,13 +377,13 @@ def test_unresponsive_host_banner_is_delayed_and_quorum_loss_banner_is_red() -> 
     story.set_has_host(False, 10.0)
     assert story.banner(10.1, table) is None
     silent = story.banner(10.3, table)
-    assert silent is not None and (silent.tone, silent.words) == (
+    assert silent is not None and (silent.tone, silent.text) == (
         "silent",
         "Host not responding (0.3 s), clock paused",
     )
     story.on_event(failover.QuorumLost(1, 2, ("Ada",)), table, 10.5)
     red = story.banner(10.6, table)
-    assert red is not None and red.tone == "alone" and red.words == "Waiting for Ada to reconnect"
+    assert red is not None and red.tone == "alone" and red.text == "Waiting for Ada to reconnect"
     assert [name for name, _ in red.actions] == ["wait", "alone"]
     story.wait()
     waiting = story.banner(10.7, table)

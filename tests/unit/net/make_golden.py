@@ -21,7 +21,7 @@ from failover.net import frames
 from failover.net.addresses import Address
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
-from failover.net.crypto.copy_detection import sealed_run
+from failover.net.crypto.copy_detection import seal_incarnation
 from failover.net.datagram import EXIT_NOTICE_HEADER
 from failover.net.host_names import HostName
 from failover.net.tickets import Contact, Ticket
@@ -230,7 +230,7 @@ def _handshake() -> tuple[list[dict[str, Any]], Channel, Channel]:
         name="Zoë",
         addresses=(HOME, V6),
         generation=Generation(b"a" * 16),
-        seal=sealed_run(KEYS["alice"], 10, b"nonce 10").seal,
+        seal=seal_incarnation(KEYS["alice"], 10, b"nonce 10").seal,
     )
     bob_public = noise.public_key(KEYS["bob"])
     prologue = handshake.prologue(ClusterId(KEYS["cluster"]))
@@ -254,7 +254,7 @@ def _handshake() -> tuple[list[dict[str, Any]], Channel, Channel]:
     )
     again = handshake.with_cookie(initiation, cookie)
     responder = noise.Responder(static=KEYS["bob"], prologue=prologue, message=initiator.message)
-    ours = sealed_run(KEYS["bob"], 20, b"nonce 20").seal
+    ours = seal_incarnation(KEYS["bob"], 20, b"nonce 20").seal
     answered = handshake.ResponsePayload(
         incarnation=20,
         previous_incarnation=19,
@@ -270,7 +270,7 @@ def _handshake() -> tuple[list[dict[str, Any]], Channel, Channel]:
         noise_message=message,
         key=handshake.mac1_key(noise.public_key(KEYS["alice"]), KEYS["entry_key"]),
     )
-    refused = replace(answered, met=sealed_run(KEYS["alice"], 15, b"nonce 15"))
+    refused = replace(answered, met=seal_incarnation(KEYS["alice"], 15, b"nonce 15"))
     refusal = handshake.response(
         sender_index=0x0C0C0C0C,
         receiver_index=0x0A0A0A0A,

@@ -159,7 +159,7 @@ class Player:
             "codec": CODEC,
             "transmit": lambda data, address: self.network.send(data, self.address, address),
             "entropy": self.dice.randbytes,
-            "guest_kinds": GUEST_KINDS,
+            "join_kinds": GUEST_KINDS,
         }
         return Peers(**(arguments | self.options | options))
 

@@ -11,7 +11,13 @@ from memory_network import Network, Player, meet, notice, pair
 
 from failover.ids import MemberId
 from failover.net.addresses import Address
-from failover.net.crypto.copy_detection import MET_MAX, NO_RUN, CopyDetector, SealedIncarnation, sealed_run
+from failover.net.crypto.copy_detection import (
+    KNOWN_PEERS_MAX,
+    NO_INCARNATION,
+    CopyDetector,
+    SealedIncarnation,
+    seal_incarnation,
+)
 
 KEY = b"\x02" * 32
 
@@ -42,11 +48,11 @@ def from_backup(bob: Player, of: int, incarnation: int = 1000) -> None:
     bob.peers = bob.build(previous_incarnation=of, incarnation=incarnation)
 
 
-OWN = sealed_run(KEY, 30, b"now now.")
+OWN = seal_incarnation(KEY, 30, b"now now.")
 
 
 def another(incarnation: int, key: bytes = KEY) -> SealedIncarnation:
-    return sealed_run(key, incarnation, b"elswhere")
+    return seal_incarnation(key, incarnation, b"elswhere")
 
 
 def runs() -> CopyDetector:
@@ -191,7 +197,7 @@ def test_strangers_and_key_thieves_cannot_change_the_recorded_incarnations():
         OWN,
         another(20),
         another(5),
-        NO_RUN,
+        NO_INCARNATION,
         SealedIncarnation(2**64 - 1, b"x" * 24),
     ],
     ids=[
@@ -234,7 +240,7 @@ def test_a_joiner_with_an_outdated_storage_file_is_also_notified():
     alice, bob = met_three_times(network)
     from_backup(bob, 10)
     alice.peers.set_invites({b"i" * 16: b"s" * 32})
-    bob.peers.connect_as_guest(alice.member, (alice.address,), (b"i" * 16, b"s" * 32), network.now)
+    bob.peers.connect_as_joiner(alice.member, (alice.address,), (b"i" * 16, b"s" * 32), network.now)
     network.run(1)
     assert bob.peers.copy_detector.later is not None and not bob.peers.is_connected(alice.member)
 
@@ -256,8 +262,8 @@ def test_repeated_restarts_are_never_mistaken_for_copies():
 
 def test_the_number_of_recorded_incarnations_is_bounded():
     mine = runs()
-    for number in range(2 * MET_MAX):
+    for number in range(2 * KNOWN_PEERS_MAX):
         mine.record_incarnation(MemberId(number.to_bytes(32, "big")), another(1))
-    assert len(mine.met) == MET_MAX
-    newest = MemberId((2 * MET_MAX - 1).to_bytes(32, "big"))
-    assert newest in mine.met and mine.of(MemberId(bytes(32))) == NO_RUN
+    assert len(mine.met) == KNOWN_PEERS_MAX
+    newest = MemberId((2 * KNOWN_PEERS_MAX - 1).to_bytes(32, "big"))
+    assert newest in mine.met and mine.of(MemberId(bytes(32))) == NO_INCARNATION

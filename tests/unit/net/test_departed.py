@@ -44,7 +44,7 @@ def test_other_frames_from_a_departed_member_are_dropped():
         peer.emit(content, network.now)
     network.run(3)
     there = alice.peers._members[bob.member]
-    assert alice.received() == [] and alice.peers.guest_inbox == []
+    assert alice.received() == [] and alice.peers.join_inbox == []
     assert there.addresses.claimed == () and there.receiver.active == 0
     assert alice.peers.counters["departed: frame not allowed"] >= 50
 

@@ -22,8 +22,8 @@ def party(network):
 
 
 def knock(network, host, guest, invite=INVITE, secret=SECRET):
-    guest.peers.connect_as_guest(host.member, (host.address,), (invite, secret), network.now)
-    guest.peers.send_as_guest(host.member, JoinRequest("zoe"), network.now)
+    guest.peers.connect_as_joiner(host.member, (host.address,), (invite, secret), network.now)
+    guest.peers.send_as_joiner(host.member, JoinRequest("zoe"), network.now)
     network.run(1)
 
 
@@ -31,15 +31,15 @@ def test_a_joiner_sends_a_request_gets_a_reply_and_becomes_a_member():
     network = Network(2, loss=0.0)
     host, guest = party(network)
     knock(network, host, guest)
-    assert host.peers.guest_inbox == [(guest.member, JoinRequest("zoe"))]
+    assert host.peers.join_inbox == [(guest.member, JoinRequest("zoe"))]
     assert host.peers.peer_name(guest.member) == "player 9"
     host.peers.set_invites({})  # the invite is used up, but the reply must still be sent
-    host.peers.send_to_guest(guest.member, Welcome(1), network.now)
+    host.peers.send_to_joiner(guest.member, Welcome(1), network.now)
     network.run(0.1)
-    assert guest.peers.guest_inbox == [(host.member, Welcome(1))]
+    assert guest.peers.join_inbox == [(host.member, Welcome(1))]
     guest.peers.set_secrets([SECRETS])
     meet(host, guest)
-    guest.peers.disconnect_as_guest()
+    guest.peers.disconnect_as_joiner()
     guest.peers.connect(host.member, network.now)
     network.run(0.1)
     host.peers.send(guest.member, notice(1), network.now)
@@ -53,7 +53,7 @@ def test_joining_crosses_a_lossy_network():
         host, guest = party(network)
         for _ in range(20):
             knock(network, host, guest)
-        assert (guest.member, JoinRequest("zoe")) in host.peers.guest_inbox, seed
+        assert (guest.member, JoinRequest("zoe")) in host.peers.join_inbox, seed
 
 
 @pytest.mark.parametrize(("invite", "secret"), [(b"x" * 16, SECRET), (INVITE, b"x" * 32)])
@@ -61,7 +61,7 @@ def test_a_closed_invite_or_a_wrong_secret_gets_no_channel(invite, secret):
     network = Network()
     host, guest = party(network)
     knock(network, host, guest, invite, secret)
-    assert host.peers.guest_inbox == [] and not guest.peers.is_connected(host.member)
+    assert host.peers.join_inbox == [] and not guest.peers.is_connected(host.member)
     if invite != INVITE:
         assert [data for data, source, _ in network.log if source == host.address] == []
 
@@ -82,7 +82,7 @@ def test_nothing_but_join_is_read_from_a_guest():
         peer.emit(content, network.now)
     network.run(0.1)
     assert host.peers.inbox == []
-    assert host.peers.guest_inbox == [(guest.member, JoinRequest("zoe"))]
+    assert host.peers.join_inbox == [(guest.member, JoinRequest("zoe"))]
     assert host.peers.counters["guest: frame not allowed"] == 3
     assert host.peers.counters["guest: message not allowed"] == 1
     assert host.peers.counters["guest: malformed"] == 1
@@ -96,7 +96,7 @@ def test_join_on_a_members_channel_is_not_read():
     network.run(0.1)
     alice.peers._members[bob.member].emit(frames.join(b"x"), network.now)
     network.run(0.1)
-    assert bob.peers.guest_inbox == [] and bob.peers.counters["data: frame not allowed"] == 1
+    assert bob.peers.join_inbox == [] and bob.peers.counters["data: frame not allowed"] == 1
 
 
 def test_a_guest_that_left_is_forgotten():
@@ -105,9 +105,9 @@ def test_a_guest_that_left_is_forgotten():
     knock(network, host, guest)
     del network.players[guest.address]
     network.run(200)
-    assert not host.peers._responder.guests
+    assert not host.peers._responder.joiners
     assert host.peers._context.channels == {}
-    host.peers.send_to_guest(guest.member, Welcome(1), network.now)
+    host.peers.send_to_joiner(guest.member, Welcome(1), network.now)
     assert host.peers.counters["send: no such guest"] == 1
 
 
@@ -116,7 +116,7 @@ def test_a_join_message_larger_than_a_datagram_raises_value_error():
     host, guest = party(network)
     knock(network, host, guest)
     with pytest.raises(ValueError, match="at most"):
-        guest.peers.send_as_guest(host.member, JoinRequest("z" * 2000), network.now)
+        guest.peers.send_as_joiner(host.member, JoinRequest("z" * 2000), network.now)
 
 
 @pytest.mark.parametrize("says", ["nothing", "pings", "what it may not"])
@@ -126,14 +126,14 @@ def test_a_guest_is_dropped_after_fifteen_seconds_without_a_join_request(says):
     knock(network, host, guest)
     peer = guest.peers._contacts[host.member]
     for _ in range(30):
-        guest.peers.send_as_guest(host.member, JoinRequest("zoe"), network.now)
+        guest.peers.send_as_joiner(host.member, JoinRequest("zoe"), network.now)
         network.run(1)
-    assert list(host.peers._responder.guests) == [guest.member]
+    assert list(host.peers._responder.joiners) == [guest.member]
     for _ in range(16):
         if says == "pings":
             peer.ping(network.now)
         elif says == "what it may not":
             peer.emit(frames.message(b"\xff"), network.now)
         network.run(1)
-    assert not host.peers._responder.guests
+    assert not host.peers._responder.joiners
     assert host.peers._context.channels == {}

@@ -3,12 +3,12 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover.net.crypto.copy_detection import sealed_run
+from failover.net.crypto.copy_detection import seal_incarnation
 from failover.net.crypto.handshake_replay import ACCEPTED_MAX, HandshakeReplayFilter
 
 
 def run(incarnation):
-    return sealed_run(b"k" * 32, incarnation, b"n" * 8)
+    return seal_incarnation(b"k" * 32, incarnation, b"n" * 8)
 
 
 pairs = st.tuples(st.integers(0, 5), st.integers(0, 5))
@@ -50,8 +50,8 @@ def test_one_incarnation_number_with_two_seals_indicates_a_copy():
     """A backup can reuse an incarnation number if its computer's clock has stopped or was set back."""
     fresh = HandshakeReplayFilter()
     fresh.record_authenticated(run(50))
-    assert fresh.is_rolled_back(sealed_run(b"k" * 32, 50, b"another."), 40)
-    assert fresh.needs_copy_warning(sealed_run(b"k" * 32, 50, b"another."), 40, 1)
+    assert fresh.is_rolled_back(seal_incarnation(b"k" * 32, 50, b"another."), 40)
+    assert fresh.needs_copy_warning(seal_incarnation(b"k" * 32, 50, b"another."), 40, 1)
 
 
 def test_the_previous_incarnation_is_warned_only_for_new_attempts():

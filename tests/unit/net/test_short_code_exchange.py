@@ -12,7 +12,7 @@ import pytest
 
 from failover.net.addresses import Address
 from failover.net.lan import short_code_client, short_code_exchange, short_code_server
-from failover.net.lan.short_code_client import SEEK_S, TRIALS_MAX
+from failover.net.lan.short_code_client import SEARCH_TIMEOUT_S, TRIALS_MAX
 from failover.net.lan.short_code_exchange import CONFIRM, HERE, LIST, LISTED, OPEN, SEEK, SIZES, datagram
 from failover.net.lan.short_code_server import EXCHANGES_MAX, GUESS_INTERVAL_S, CodeServer
 from tests.unit.net.code_world import CODE, TICKET, CodeLan
@@ -36,7 +36,7 @@ def test_a_client_with_the_right_code_gets_the_ticket():
 def test_the_exchange_completes_despite_packet_loss(seed):
     lan = CodeLan(seed, loss=0.3)
     giver, seeker = lan.giver(), lan.seeker()
-    lan.run(SEEK_S)
+    lan.run(SEARCH_TIMEOUT_S)
     assert seeker.ticket == TICKET + "1" and giver.uses == 0
 
 
@@ -51,7 +51,7 @@ def test_duplicated_datagrams_consume_only_one_use():
 def test_a_wrong_code_gets_no_ticket_and_no_error_reply():
     lan = CodeLan()
     giver, seeker = lan.giver(), lan.seeker(code="K7QF-3MDB")
-    lan.run(SEEK_S + 1)
+    lan.run(SEARCH_TIMEOUT_S + 1)
     assert seeker.ticket is None and seeker.server_count == 1
     assert giver.uses == 1 and giver.counters["code: confirm: wrong code"] == 1
     assert not sent(lan, short_code_exchange.TICKET)
@@ -65,7 +65,7 @@ def test_a_code_still_works_after_a_wrong_guess():
     lan.seeker(8, code="0000-0000")
     lan.run(1)
     seeker = lan.seeker(9)
-    lan.run(SEEK_S)
+    lan.run(SEARCH_TIMEOUT_S)
     assert seeker.ticket == TICKET + "1"
 
 
@@ -109,7 +109,7 @@ def test_a_code_expires_after_its_uses_or_its_lifetime():
     lan.seeker(8)
     lan.run(1)
     late = lan.seeker(9)
-    lan.run(SEEK_S)
+    lan.run(SEARCH_TIMEOUT_S)
     assert late.ticket is None and late.server_count == 0
     lan.run(20)
     assert giver.is_over(lan.now)
@@ -118,7 +118,7 @@ def test_a_code_expires_after_its_uses_or_its_lifetime():
     assert other.is_over(lan.now)
     lan.ends[Address("192.168.1.2", 4000)] = other
     too_late = lan.seeker(10)
-    lan.run(SEEK_S)
+    lan.run(SEARCH_TIMEOUT_S)
     assert too_late.ticket is None and too_late.server_count == 0
 
 
@@ -164,11 +164,11 @@ def test_one_changed_byte_anywhere_gives_no_ticket_and_harms_nothing():
 
             lan.meddle = meddle
             giver, first = lan.giver(), lan.seeker(8)
-            lan.run(SEEK_S)
+            lan.run(SEARCH_TIMEOUT_S)
             assert spoilt
             if first.ticket is None:  # the exchange failed, but the code must still work
                 second = lan.seeker(9)
-                lan.run(SEEK_S)
+                lan.run(SEARCH_TIMEOUT_S)
                 assert second.ticket == TICKET + "1"
             else:
                 assert first.ticket == TICKET + "1"
@@ -206,14 +206,14 @@ def test_reflecting_a_clients_own_messages_proves_nothing():
 
     lan.ends[mirror] = reflect
     lan.send(sent_seek(lan, seeker), lan.address_of(seeker), mirror)
-    lan.run(SEEK_S - 1)
+    lan.run(SEARCH_TIMEOUT_S - 1)
     assert seeker.ticket is None and seeker.counters["code: no element, or our own"] >= 1
     assert not sent(lan, CONFIRM), "the client must recognize its own element before sending a proof"
 
 
 def sent_seek(lan: CodeLan, seeker) -> bytes:
     called: list[bytes] = []
-    seeker._call = called.append
+    seeker._broadcast = called.append
     lan.run(0.1)
     return called[0]
 
@@ -334,7 +334,7 @@ def test_queued_guesses_are_checked_in_turn():
     wrong = [lan.seeker(number, code="0000-0000") for number in (20, 21)]
     lan.run(0.05)
     right = lan.seeker(22)
-    lan.run(SEEK_S)
+    lan.run(SEARCH_TIMEOUT_S)
     assert right.ticket and not any(seeker.ticket for seeker in wrong)
     assert giver.counters["code: confirm: wrong code"] == 2
 
@@ -345,5 +345,5 @@ def test_the_client_keeps_searching_until_its_timeout():
     began = lan.now
     while lan.ends:
         lan.run(0.5)
-    assert lan.now - began == pytest.approx(SEEK_S, abs=0.6)
-    assert short_code_client.SEEK_S > 2 * GUESS_INTERVAL_S and seeker.server_count == 0
+    assert lan.now - began == pytest.approx(SEARCH_TIMEOUT_S, abs=0.6)
+    assert short_code_client.SEARCH_TIMEOUT_S > 2 * GUESS_INTERVAL_S and seeker.server_count == 0

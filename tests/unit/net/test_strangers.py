@@ -15,7 +15,7 @@ from failover.net import frames
 from failover.net.addresses import Address
 from failover.net.crypto import handshake, noise
 from failover.net.crypto.handshake_limits import LOAD_PER_S
-from failover.net.peer.responder import GUESTS_MAX, PROVISIONAL_TOTAL_MAX
+from failover.net.peer.responder import JOINERS_MAX, PROVISIONAL_TOTAL_MAX
 from failover.net.secrets import Secrets
 
 SHAPES = (*range(70), 1119, 1120, 1151, 1152, 1153, 1500, 2048)
@@ -156,9 +156,9 @@ def test_guests_are_bounded():
             bob, private_key=bytes([n]) * 32, ephemeral=bytes([n]) * 32, invite_id=b"i" * 16
         )
         bob.peers.datagram_received(datagram, Address(f"198.51.{n}.1", 5), network.now)
-    assert len(bob.peers._responder.guests) == GUESTS_MAX
+    assert len(bob.peers._responder.joiners) == JOINERS_MAX
     network.run(20)
-    assert not bob.peers._responder.guests
+    assert not bob.peers._responder.joiners
 
 
 def test_an_unsupported_protocol_version_is_counted():

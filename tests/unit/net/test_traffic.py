@@ -144,7 +144,7 @@ def test_guests_that_keep_changing_keys_fill_neither_the_log_nor_memory(caplog):
     for number in range(5_000):
         noted.warn(MemberId(number.to_bytes(32, "big")), 1000 + number / 100, "x")
     assert len(warnings(caplog)) == 2 * complaints.PEERS_MAX
-    assert len(noted._noted) <= complaints.PEERS_MAX
+    assert len(noted._peers) <= complaints.PEERS_MAX
 
 
 def test_unreadable_data_is_logged_as_a_warning(caplog):

@@ -157,7 +157,7 @@ def test_unreliable_messages_from_a_guest_are_dropped():
     heard = listening(bob)
     from failover.net.peer.context import PeerRole
 
-    bob.peers._members[alice.member].role = PeerRole.GUEST
+    bob.peers._members[alice.member].role = PeerRole.JOINER
     alice.peers.send_unreliable([bob.member], frame(b"x"), network.now)
     network.run(0.1)
     assert heard == []

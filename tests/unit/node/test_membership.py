@@ -64,7 +64,7 @@ def test_leaving_clears_the_members_client_session() -> None:
     replica, _ = founded()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     assert apply(replica, Caller(B, 1, 1, 1), RemoveMember(B), A) is not None
-    assert replica.answered_requests.dump() == []
+    assert replica.client_sessions.dump() == []
 
 
 def test_a_membership_change_is_applied_even_if_its_request_was_abandoned() -> None:

@@ -234,7 +234,7 @@ def test_a_snapshot_from_a_version_without_keys_can_be_restored():
     fresh, machine = founded()
     fresh.restore(LogIndex(2), iter([len(head).to_bytes(4, "little") + head + whole[4 + size :]]))
     assert machine.items == ["a"]
-    assert fresh.answered_keys.dump() == []
+    assert fresh.idempotency_table.dump() == []
 
 
 @given(st.lists(st.tuples(st.integers(1, 4), st.integers(1, 6), st.integers(0, 3)), max_size=40))

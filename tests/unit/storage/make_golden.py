@@ -204,7 +204,7 @@ def read_contents(storage: SqliteStorage) -> dict[str, Any]:
     stored, replica = storage.load(), Replica(Sayings())
     assert stored.snapshot is not None
     replica.restore(stored.snapshot.last_index, storage.read_snapshot())
-    at_snapshot = says(replica.cluster_info), says(replica.answered_requests.dump()), list(replica.machine.said)  # type: ignore[attr-defined]
+    at_snapshot = says(replica.cluster_info), says(replica.client_sessions.dump()), list(replica.machine.said)  # type: ignore[attr-defined]
     for entry in stored.entries:
         if entry.index > stored.snapshot.last_index:
             replica.apply(entry)
@@ -222,7 +222,7 @@ def read_contents(storage: SqliteStorage) -> dict[str, Any]:
         "notes": {name: says(storage.get_note(name)) for name in names},
         "cluster": says(WIRE.decode_untrusted(note)),
         "at_snapshot": at_snapshot,
-        "at_the_end": [says(replica.cluster_info), says(replica.answered_requests.dump()), replica.machine.said],  # type: ignore[attr-defined]
+        "at_the_end": [says(replica.cluster_info), says(replica.client_sessions.dump()), replica.machine.said],  # type: ignore[attr-defined]
         "time_us": replica.time_us,
     }
 

@@ -150,7 +150,7 @@ class Machine:
         self.mounted.found(Identity(MemberId(b"m" * 32), b"k" * 32, ClusterId(b"c" * 16)), HardState())
         self.writer = SimulatedWriter(
             time=self.time,
-            dice=random.Random(seed),
+            rng=random.Random(seed),
             disk=self.disk,
             mounted=self.mounted,
             takes_s=takes_s,
