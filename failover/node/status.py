@@ -100,13 +100,16 @@ class Status:
     contact with all the others.
     """
     next_hosts: tuple[MemberId, ...]
-    """The voters in the order in which they would campaign if the host failed now, as ranked by the host.
-    Reachable, up-to-date voters come first, in order of fitness. Voters that are closing, or whose server function
-    has failed, come last.
+    """The voters in the order in which they would try to take over if the host failed now.
+
+    The host decides this order. Voters that are reachable and up to date come first, with the fittest at the
+    front. A voter comes last if it is closing or its server function has failed.
     """
     promise_ms: float
-    """The longest period for which the leader currently asks a voter not to vote for another host (a promise), in
-    milliseconds. It is 0 if this member is not the leader.
+    """The longest election timeout that the leader currently requests from any voter, in milliseconds.
+
+    With each heartbeat, a voter promises not to vote for the requested time. The value is 0 if this member is not
+    the leader.
     """
     timeline: tuple[Change, ...]
     """The most recent host migrations, oldest first."""
@@ -146,8 +149,8 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
     """Return this member's status. `epoch` identifies its current period as host, or is None if it is not host."""
     view, core = components.engine.with_core(lambda core, now: (core.view(), core.status(now)))
     cluster_info = components.replica.cluster_info
-    # `failures_survived` also takes the previous Raft membership into account, because the other members might
-    # still be using it if this leader failed now.
+    # `failures_survived` must hold for the previous Raft membership too. If this leader failed now, the other
+    # members might still be using that membership.
     reachable = _reachable(components, view.members) if view.role is Role.LEADER else None
     return Status(
         member=components.context.me,

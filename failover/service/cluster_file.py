@@ -23,10 +23,10 @@ _KNOWN_KEYS = {"name", "members", "size", "secret", "token", "settings"}
 
 
 def service_settings() -> failover.Settings:
-    """Return the default settings for a service, under which a one-second stall does not cause a failover.
+    """Return the default settings for a service. With these, a one-second stall causes no failover.
 
-    The host's lease lasts 1.35 s from the last acknowledged heartbeat. The supervisor process needs the last part
-    of that time to stop the user's command. The other members detect a crash of the host after 1.7 s.
+    The host's lease lasts 1.35 s from the last acknowledged heartbeat. The end of that period is reserved for
+    stopping the user's command. If the host crashes, the other members notice after 1.7 s.
     """
     steady = failover.Settings.steady()
     timing = replace(steady.timing, heartbeat_s=0.1, promise_s=1.7, promise_ceiling_first_s=1.7)

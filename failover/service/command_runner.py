@@ -23,17 +23,21 @@ log = logging.getLogger("failover")
 LEASE_UPDATE_INTERVAL_S = 0.05
 """Seconds between the messages that report the lease's expiry time to the supervisor process."""
 LEASE_MAX_S = 1.3
-"""Upper limit on the remaining lease time that is reported to the supervisor process, in seconds.
+"""The longest remaining lease that is ever reported to the supervisor process, in seconds.
 
-In a single-member cluster the lease never expires, so the command could outlive a failed member. This limit is
-shorter than the time that a restarted member needs to become the host, so the old command stops first.
+The lease of a single-member cluster never expires. Without this limit, the command could keep running after the
+member had failed. A restarted member needs longer than this limit to become the host, so the old command stops
+before a new one starts.
 """
 HEALTHY_RUN_S = 10.0
 """If the command runs for this many seconds before it exits, its count of consecutive failures is reset."""
 RESTART_DELAY_S = 0.1
 """Initial delay before restarting the command, in seconds. The delay doubles with each consecutive failure."""
 STARTUP_GRACE_S = 60.0
-"""Failed health checks are ignored for this many seconds after the command starts, or until a check passes."""
+"""How many seconds a newly started command gets before failed health checks count against it.
+
+The grace period ends early as soon as one check passes.
+"""
 START_LEASE_MIN_S = 0.5
 """The command is started only if the host's lease is valid for at least this many more seconds."""
 SHORT_LEASE_WARNING_S = 2.0
@@ -41,9 +45,9 @@ SHORT_LEASE_WARNING_S = 2.0
 FAILURES_MAX = 5
 """After this many consecutive failures of the command, the runner gives up so that another member can try."""
 SUPERVISOR_TIMEOUT_S = 2.0
-"""Extra seconds to wait for the supervisor process to exit after the command's time to stop has run out.
+"""Extra seconds that the supervisor process gets to exit, after the command's deadline for stopping.
 
-After that, the supervisor is killed together with the command.
+A supervisor that is still running after this time is killed together with the command.
 """
 
 Check = Callable[[], Awaitable[str]]
@@ -80,9 +84,9 @@ class CommandRunner:
         return shlex.join(self.command)[:80]
 
     async def serve(self, host: failover.Host) -> None:
-        """Run the user's command, and propose every member's requests, while this member is the host.
+        """Run the user's command while this member is the host, and propose all incoming requests.
 
-        Raises CommandFails if the command keeps failing, so that another member takes over.
+        Raises CommandFails if the command keeps failing. Another member then takes over as the host.
         """
         async with open_unwrapping_nursery() as nursery:
             nursery.start_soon(propose_all, host)
@@ -126,8 +130,8 @@ class CommandRunner:
     async def end(self) -> None:
         """Stop the command and do not restart it.
 
-        Call this while the member is still the host. Otherwise the lease may expire, and the command be killed,
-        before its grace period is over.
+        Call this while the member is still the host, so that the command gets all of `stop_within_s` to exit.
+        Otherwise the lease may expire first, and the supervisor then kills the command.
         """
         self._is_ending = True
         if self._socket is not None:
@@ -159,7 +163,8 @@ class CommandRunner:
         When the block exits, both processes have been stopped.
         """
         mark = self.environment.get(command_supervisor.MARK)
-        # First kill any processes of the command that were left behind when an earlier supervisor was killed.
+        # If an earlier supervisor was killed, some of the command's processes may still be running. Kill them
+        # first.
         while mark and (left := command_supervisor.marked(mark)):
             command_supervisor.kill(left)
             await trio.sleep(0.01)
@@ -186,8 +191,9 @@ class CommandRunner:
         was_over = False
         while True:
             until, is_over = _lease_deadline(host), host.lease_s == 0
-            # Skip the first report of an expired lease, which would make the supervisor kill the command at once.
-            # This task is about to be canceled, and cancellation stops the command gracefully.
+            # When the lease has just expired, skip one report, because the supervisor would react by killing the
+            # command at once. This task is about to be canceled anyway, and the cancellation stops the command
+            # gracefully.
             if not is_over or was_over:
                 self._send(f"until {until}")
             was_over = is_over
@@ -230,16 +236,17 @@ def check_lease(timing: failover.Timing) -> None:
 
 
 def _lease_deadline(host: failover.Host) -> float:
-    """Return a lower bound on the time at which the lease expires.
+    """Return a time that is no later than the end of the lease.
 
-    The clock is read before the remaining lease, so that a stall between the two reads errs on the safe side.
+    This function reads the clock first and the remaining lease second. A stall between the two reads can then only
+    make the result earlier, which is safe.
     """
     now = command_supervisor.now()
     return now + min(host.lease_s, LEASE_MAX_S)
 
 
 async def propose_all(host: failover.Host) -> None:
-    """Propose every incoming request unchecked, because the state machine validates each write itself."""
+    """Propose every incoming request without validating it. The state machine validates each write."""
     async for request in host.requests():
         await request.propose()
 

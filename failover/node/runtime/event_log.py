@@ -61,7 +61,7 @@ def log_event(event: Event) -> None:
 
 def _describe_migration(change: HostChanged) -> str:
     if change.reason == "founded":
-        # No migration was observed: this is the first host that this member has seen, and it may have been the
-        # host for days.
+        # There is no migration to describe. This is the first host that this member has seen, and that host may
+        # have been running for days.
         return ""
     return f" ({change.cause}); {change.silence_ms + change.election_ms:.0f} ms without a host"

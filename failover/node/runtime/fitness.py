@@ -24,8 +24,9 @@ log = logging.getLogger("failover")
 SAMPLE_INTERVAL_S = 3.0
 """The interval between updates of the score that rates this computer as a host, in seconds."""
 FIRST_SAMPLE_S = 0.5
-"""The delay between the first two CPU samples, in seconds. It is short so that the first fitness score is
-available early, since computing the CPU load takes two samples.
+"""The delay between the first two CPU samples, in seconds.
+
+Computing the CPU load takes two samples, so a short delay makes the first fitness score available sooner.
 """
 SMOOTHING = 0.3
 """The weight of the latest sample in the moving average of the CPU load."""
@@ -62,14 +63,17 @@ SampleSystem = Callable[[], Awaitable[Computer]]
 
 
 def score(measures: Measures) -> int:
-    """Return this computer's fitness to host: the maximum score minus penalties for latency, load and battery.
+    """Return this computer's fitness to host: the maximum score minus three penalties.
 
-    Latency costs 32 points per doubling above about 10 ms, a busy CPU costs up to 60 points, and running on
-    battery costs 30 to 120 points. The load penalty alone cannot reach the default `Timing.fitter_margin` and
-    cause a handover, because hosting itself raises the load.
+    - Latency costs 32 points for each doubling above about 10 ms.
+    - A busy CPU costs up to 60 points.
+    - Running on battery costs 30 to 120 points.
 
-    The latency is the low median of the round-trip times. In a cluster of three, one distant member therefore does
-    not lower the scores of the other two.
+    Hosting raises the CPU load, so load alone must not cause a handover. The largest load penalty is therefore
+    below the default `Timing.fitter_margin`.
+
+    The latency is the low median of the round-trip times to the other members. In a cluster of three, that is the
+    shorter of two times, so one distant member does not lower the scores of the other two.
     """
     trips_s = sorted(measures.round_trips_s) or [0.0]
     # The low median, computed by hand since `statistics` is slow to import.

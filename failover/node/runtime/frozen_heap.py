@@ -1,10 +1,10 @@
 """Uses `gc.freeze` to keep long-lived objects out of garbage collections while members are open.
 
-A full collection stops every thread for up to 30 ms on a busy computer, which is about the longest pause that a
-host can survive with `Settings.wired()`.
+On a busy computer, a full collection stops every thread for up to 30 ms. With `Settings.wired()`, a pause of about
+that length can cost the host its role.
 
-`gc.unfreeze` affects the whole process. It is therefore called only after the last member has closed, and never if
-the application has called `gc.freeze` itself.
+`gc.unfreeze` affects the whole process, so this module calls it only after the last member has closed. If the
+application has called `gc.freeze` itself, this module never calls `gc.unfreeze`.
 """
 
 from __future__ import annotations
@@ -23,11 +23,12 @@ class _Freezer:
         self._lock = threading.Lock()
         self._members = 0
         self._marker: object = sys.modules
-        """An object that reveals whether the application has called `gc.freeze`. It refers to this module, and
-        this class never freezes it, so if it is frozen, the application must have done that.
+        """A marker object that shows whether the application has called `gc.freeze`.
 
-        `gc.get_freeze_count` cannot answer the question, because Python 3.12 moves some objects to the frozen
-        generation by itself.
+        This class creates a new marker after each of its own calls to `gc.freeze`. A frozen marker therefore means
+        that the application made a call too. The marker refers to this module, so `gc.get_referrers` can find it.
+
+        `gc.get_freeze_count` is not enough, because Python 3.12 freezes some objects by itself.
         """
 
     @contextmanager
@@ -53,9 +54,9 @@ class _Freezer:
     def _has_application_frozen(self) -> bool:
         if not gc.get_freeze_count():  # nothing is frozen, which is the common case and needs no heap scan
             return False
-        # `get_referrers` omits frozen objects, so the marker is frozen if it is missing from the result.
-        # `get_objects` would show this too, but it also returns tuples that another thread is still building, and
-        # the extra reference to such a tuple makes that thread fail with SystemError.
+        # `get_referrers` omits frozen objects, so a marker that is missing from the result is frozen.
+        # `get_objects` is not a safe alternative, because it also returns tuples that another thread is still
+        # building. An extra reference to such a tuple makes that thread fail with SystemError.
         return not any(each is self._marker for each in gc.get_referrers(sys.modules[__name__]))
 
 

@@ -24,8 +24,10 @@ from failover.node.runtime.process_timing import switch_threads_quickly
 log = logging.getLogger("failover")
 
 POLLS_PER_HEARTBEAT = 5
-"""How many times per heartbeat interval the thread checks the main loop. If the main loops of both the host and a
-follower are blocked, a heartbeat's round trip is delayed by at most five of these polling intervals.
+"""How many times per heartbeat interval the heartbeat thread checks whether the main loop is blocked.
+
+In the worst case, the main loops of the host and a follower are both blocked. Polling then adds at most five
+polling intervals to a heartbeat's round trip.
 """
 POLL_INTERVAL_MAX_S = 0.025
 PING_INTERVAL_S = 1.0
@@ -41,15 +43,16 @@ def poll_interval_s(heartbeat_s: float) -> float:
 
 
 class HeartbeatThread:
-    """Keeps heartbeats flowing while the main loop is blocked.
+    """Sends and answers heartbeats while the main loop is blocked.
 
     Create this object in the main loop's thread. The heartbeat thread starts immediately.
 
     Args:
         loop: the main loop. Its transport and clock must be usable from any thread.
         interval_s: the polling interval, as returned by `poll_interval_s`.
-        blocked_max_s: how long the main loop may be blocked before this thread gives up and logs a warning.
-        on_error: called in the main loop's thread if stepping the engine raises an exception.
+        blocked_max_s: if the main loop is blocked for longer than this, the heartbeat thread stops handling
+            heartbeats and logs a warning.
+        on_error: called in the main loop's thread if the engine raises an exception in the heartbeat thread.
     """
 
     def __init__(
@@ -85,7 +88,7 @@ class HeartbeatThread:
             self._token.run_sync_soon(function, idempotent=True)
 
     def _warn_if_hung(self) -> None:
-        """Ping the main loop every second, and log where it is stuck if it does not respond."""
+        """Ping the main loop every second. If a ping goes unanswered, log the line that blocks the loop."""
         waited_s = self._loop.clock() - self._pinged_at
         if self._is_ping_answered and waited_s >= PING_INTERVAL_S:
             self._pinged_at, self._is_ping_answered, self._has_warned = self._loop.clock(), False, False

@@ -1,13 +1,13 @@
 """The clock for checking the host's lease. It ends the lease after a virtual machine pause or a fork.
 
-The monotonic clock of a paused virtual machine stops, so the lease would appear valid after it has expired. The
-hypervisor or a time server corrects the wall clock afterward, so a sudden forward jump of the wall clock is
-treated as a pause. If the jump was only a clock correction, the cost is one unnecessary host migration.
+While a virtual machine is paused, its monotonic clock stops. An expired lease would therefore still appear valid.
+After the pause, the hypervisor or a time server corrects the wall clock, so this module treats a sudden forward
+jump of the wall clock as a pause. If there was no pause, the cost is one unnecessary host migration.
 
-A forked child has a copy of the lease. However, as soon as the parent has ended, its watchdog process notifies the
-other members, and they elect a new host without waiting for the lease to expire. The clock therefore also ends the
-lease in every process other than the one that opened the member. It compares pids on each call, because a fork
-from C code runs none of Python's fork hooks.
+A forked child inherits a copy of the lease, but must not rely on that copy. When the parent exits, the parent's
+watchdog process notifies the other members. They then elect a new host without waiting for the lease to expire.
+The lease is therefore valid only in the process that opened the member. The clock compares pids on each call,
+because a fork from C code runs none of Python's fork hooks.
 """
 
 from __future__ import annotations
@@ -19,12 +19,15 @@ from collections.abc import Callable
 from failover.node.runtime.surroundings import Clock
 
 JUMP_S = 0.1
-"""If the wall clock gains more than this many seconds on the monotonic clock between two calibrations, the
-computer is assumed to have been paused. Gradual corrections by a time server are smaller than this.
+"""A forward jump of the wall clock by more than this many seconds counts as a pause of the computer.
+
+The jump is measured against the monotonic clock, since the last call to `LeaseClock.calibrate`. Gradual
+corrections by a time server stay below this value.
 """
 BATCH_S = 0.0001
-"""How long `read_for_batch` skips the check for a pause or a fork after performing it, in seconds. Neither a fork
-nor a virtual machine pause can complete in so short a time.
+"""The minimum interval between two checks for a pause or a fork in `read_for_batch`, in seconds.
+
+Neither a fork nor a virtual machine pause can complete in so short a time.
 """
 
 
@@ -74,8 +77,8 @@ class LeaseClock:
         return self._measure_offset() > self._offset + JUMP_S
 
     def _measure_offset(self) -> float:
-        # Read the monotonic clock first. A delay between the two reads then overestimates the offset, which the
-        # second check in `__call__` corrects. In the other order, a delay would underestimate the offset, and once
-        # `calibrate` had stored that value, every later reading would look like a pause.
+        # Read the monotonic clock first, so that a delay between the two reads can only make the offset too large.
+        # `__call__` catches that error by measuring twice. In the opposite order, a delay would make the offset
+        # too small. If `calibrate` stored such an offset, every later reading would look like a pause.
         now = self._clock()
         return self._unix_time() - now

@@ -1,8 +1,8 @@
-"""The main loop: steps the engine from trio, and runs the calls that the engine queues for the application.
+"""The main loop: runs the engine from trio, and makes the calls that the engine queues for the application.
 
-A member has three layers. The Raft core is a state machine without I/O. The `Engine` owns the core and the network
-behind one lock, and never calls the application. The main loop decides when the engine runs, and passes its output
-to the `Dispatcher`:
+A member has three layers. The Raft core is a state machine without I/O. The `Engine` owns the core and the
+network, protects both with one lock, and never calls the application. The main loop decides when the engine runs,
+and passes the engine's output to the `Dispatcher`:
 
     datagrams, timers --> Engine.step --> datagrams to peers, writes to the disk writer
                             ^     |
@@ -10,26 +10,28 @@ to the `Dispatcher`:
                             |     v
                    components <-- Dispatcher --> state machine
 
-Two trio tasks share one synchronous iteration. `read` wakes when the socket is readable, and `keep_time` wakes at
-the engine's deadline or after `wake`. An iteration has four parts:
+Two trio tasks can start an iteration of the loop. `read` starts one when the socket is readable. `keep_time`
+starts one when the engine's next timer is due, or after a call to `wake`. An iteration has four parts:
 
-1. Step the engine. Under its lock, it reads a batch of datagrams, feeds the core, runs the timers, sends messages
-   and starts disk writes.
-2. Run the queued calls in order, without the lock. They apply committed entries, handle non-Raft messages, and
-   start or stop the server function.
-3. If those calls gave the core new commands, execute their effects and repeat from part 2, up to `PASSES_MAX`
+1. Step the engine. While holding its lock, the engine passes a batch of datagrams to the core and runs the timers.
+   It then sends messages and starts disk writes.
+2. Run the queued calls in order, without the lock. These calls apply committed entries, handle non-Raft messages,
+   and start or stop the server function.
+3. If those calls gave the core new commands, execute the core's output and repeat from part 2, up to `PASSES_MAX`
    times.
 4. Send the queued unreliable messages, and set the timer for the next deadline.
 
-Nothing is awaited during an iteration, so other trio tasks never see it half done, and everything that is proposed
-or received between two iterations is handled as one batch. Iterations do not nest: a command that is issued during
-an iteration only sets a flag for part 3. Outside an iteration, `wake` schedules one, while `flush` executes the
-effects immediately. A proposal is flushed if it is the only uncommitted entry, which gives an idle cluster low
-latency and a busy cluster large batches.
+An iteration never awaits, so other trio tasks never see it half done. Everything that is proposed or received
+between two iterations is handled as one batch.
 
-Two threads assist the loop. The disk writer makes writes durable, and the engine holds back the messages that
-depend on a write until `on_stored` reports it. The heartbeat thread performs part 1 while the application blocks
-the trio thread, and the resulting calls wait in the queue until the main loop runs again.
+Iterations do not nest. A command that is issued during an iteration only sets a flag for part 3. Between
+iterations, `wake` schedules the next iteration, whereas `flush` executes the core's output immediately. `propose`
+calls `flush` only if the new entry is the only uncommitted one. An idle cluster therefore has low latency, and a
+busy cluster forms large batches.
+
+Two threads assist the loop. The disk writer makes writes durable, and reports each completed write to `on_stored`.
+Until then, the engine holds back the messages that depend on that write. The heartbeat thread performs part 1
+while the application blocks the trio thread. The resulting calls wait in the queue until the main loop runs again.
 """
 
 from __future__ import annotations
@@ -56,8 +58,10 @@ further calls, so this limit ensures that other tasks get to run.
 """
 UNRELIABLE_WAITING_MAX = 256
 TIMER_SLACK_S = 0.004
-"""The loop's timer is postponed only if it would fire more than this many seconds before the engine's deadline.
-Rescheduling the timer for every message would cost more than an occasional iteration with nothing to do.
+"""How many seconds too early the loop's timer may fire.
+
+When the engine's deadline moves later by no more than this, the timer is left unchanged. Rescheduling the timer
+for every message would cost more than an occasional iteration with nothing to do.
 """
 
 
@@ -142,14 +146,16 @@ class MainLoop:
     ) -> LogIndex | None:
         """Propose a command, and return its log index, or None if the Raft core refused it.
 
-        The `appended` callback receives the index before the entry can be applied, which may happen before this
-        method returns.
+        The new entry may be applied before this method returns. A caller that needs the index first can pass the
+        `appended` callback, which receives the index before the entry is applied.
         """
         index, is_alone = self.engine.propose(command, now)
         if index is not None and appended is not None:
             appended(index)
         if is_alone:
-            self.flush()  # no other entries are in flight, so waiting to form a batch would only add latency
+            # Send the entry at once. No other entries are in flight, so waiting for a batch would only add
+            # latency.
+            self.flush()
         elif not self._has_commands:
             self.wake()
         return index
@@ -190,9 +196,9 @@ class MainLoop:
         try:
             step()
             for _ in range(PASSES_MAX):
-                # Run only the calls that are already queued. Calls that the heartbeat thread adds meanwhile are
-                # left for later, because otherwise a slow application could keep this loop running until the
-                # member is considered hung.
+                # Run only the calls that are already queued, and leave new calls from the heartbeat thread for
+                # later. Otherwise a slow application might never empty the queue, and the member would appear to
+                # hang.
                 for _ in range(len(calls)):
                     if calls and not engine.is_stopped:
                         calls.popleft()()

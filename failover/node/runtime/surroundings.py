@@ -44,12 +44,13 @@ random bytes.
 
 
 class OpenLanSockets(Protocol):
-    """A factory for the LAN sockets that the short code protocol uses."""
+    """A factory for the sockets with which a joining member looks up a short code on the LAN."""
 
     def __call__(self, bind: str, *, hears_calls: bool) -> LanSockets:
-        """Open the sockets on the local address `bind`, or on all interfaces if it is "0.0.0.0".
+        """Open the sockets on the local address `bind`, or on all interfaces if `bind` is "0.0.0.0".
 
-        A member that serves a short code sets `hears_calls`, so that it receives the discovery queries of joiners.
+        If `hears_calls` is true, the sockets also receive the discovery queries that joining members send. A
+        member that offers a short code needs those queries.
         """
 
 
@@ -82,7 +83,7 @@ elif sys.platform == "win32":
 else:
 
     def system_clock() -> float:
-        """Return monotonic seconds. On this platform, they may or may not include time spent suspended."""
+        """Return monotonic time in seconds. On this platform, the clock might stop during suspend."""
         return time.monotonic()
 
 
@@ -106,7 +107,7 @@ class Surroundings:
     open_writer: OpenWriter = writer_for
     """The factory for the disk writer. The result must implement `failover.node.runtime.disk_writer.Writer`."""
     look_at_computer: SampleSystem = sample_in_thread
-    """Samples the CPU times and the battery charge, which are used by default to rate this computer as a host."""
+    """A function that samples the CPU times and the battery charge, for the default fitness score."""
     resolve: Resolve = resolve_by_system
     """Resolves a DNS name to IP addresses."""
     open_board: OpenMdns | None = None
