@@ -1,6 +1,8 @@
 """Hands committed entries to the state machine, and decides when to take a snapshot and compact the log.
 
-snapshot_index <= applied_index <= handed_out <= commit_index
+`handed_out` is the index of the last entry that was passed to the state machine. The invariant is:
+
+    snapshot_index <= applied_index <= handed_out <= commit_index
 """
 
 from __future__ import annotations

@@ -1,14 +1,16 @@
 """The election timer, and this member's campaigns.
 
-A member campaigns when its promise not to vote has ended, after a delay that depends on its rank (its position in
-the leader's order of preferred successors). A lost or undecided round is followed by a random backoff. The
-pre-vote is skipped in two cases in which the leader is known to have stopped: the target of a leadership transfer
-skips it, and so does the best-ranked voter after a `ReleaseNotice`.
+With each heartbeat, a member promises not to vote for a time. When that promise ends, the member waits a little
+longer and then campaigns. The extra delay depends on its rank, which is its position in the leader's list of
+preferred successors. After a lost or undecided round, the member backs off for a random time.
 
-The delays of the ranks are only milliseconds apart, so on a slow link several members start a pre-vote before they
-receive each other's requests. All of them would win the pre-vote and then split the real vote. To prevent that, a
-member that grants a pre-vote to a better candidate abandons its own pre-vote. It does so only once per term, so a
-candidate that cannot win cannot block the others.
+A campaign normally starts with a pre-vote. Two candidates skip the pre-vote, because they know that the leader has
+stopped: the target of a leadership transfer, and the best-ranked voter after a `ReleaseNotice`.
+
+The delays of neighboring ranks differ by only milliseconds. On a slow link, several members can therefore start a
+pre-vote before they receive each other's requests. Each would win its pre-vote, and they would then split the real
+vote. To prevent this, a member abandons its own pre-vote when it grants one to a better candidate. A member gives
+way only once per term. Otherwise a better candidate that cannot win would block every other candidate.
 """
 
 from __future__ import annotations
@@ -24,9 +26,9 @@ from failover.raft.messages import HandOver, PreVoteRequest, PreVoteResponse, Re
 from failover.raft.status import QuorumLoss
 
 FORGET_LEADER_S = 1.0
-"""How long a member that cannot campaign waits for a new leader before it reports that the quorum is lost.
+"""How long a member that cannot campaign waits for a new leader before it reports a lost quorum.
 
-The wait starts when the other members could have begun an election.
+The wait starts at the earliest time at which another member could have begun an election.
 """
 BACKOFF_S = 0.075
 BACKOFF_ROUND_TRIPS = 4
@@ -35,9 +37,9 @@ VOTE_TIMEOUT_S = 0.250
 VOTE_TIMEOUT_MAX_S = 8.0
 """The upper limit on how long a candidate waits for votes.
 
-A voter responds only after writing its vote to disk, so the timeout starts at `VOTE_TIMEOUT_S` and doubles
-whenever votes come too late. Otherwise members with slow disks would only ever vote in terms that are already
-over.
+The timeout starts at `VOTE_TIMEOUT_S`, and doubles whenever votes arrive too late. It must grow because a voter
+writes its vote to disk before responding. With a fixed timeout, the votes of members with slow disks would always
+arrive after the election had ended.
 """
 
 
@@ -52,7 +54,7 @@ class CandidateRole:
         self._due = math.inf
         self._vote_timeout_s = VOTE_TIMEOUT_S
         self._pre_vote_timeout_s = 0.0
-        """The minimum length of a pre-vote round. It grows when responses arrive after their round has ended."""
+        """The minimum duration of a pre-vote round. The value grows when responses arrive too late to count."""
         self._pre_vote_began_at = -math.inf
         self._yielded_in_term = Term(0)
         self.quorum_loss: QuorumLoss | None = None
@@ -82,7 +84,11 @@ class CandidateRole:
             self.election.send_requests(now)
 
     def reset_timer(self, now: float) -> None:
-        """Schedule a campaign for when this member's promise not to vote ends, plus its delay by rank."""
+        """Schedule the next campaign.
+
+        The campaign starts after this member's promise not to vote has ended, and after a further delay that
+        depends on the member's rank.
+        """
         self._due = max(self._state.promise.until(), now) + self._stagger_s(now)
 
     def back_off(self, now: float, at_least_s: float = 0.0) -> None:
@@ -106,14 +112,15 @@ class CandidateRole:
     ) -> None:
         """Respond with whether this member would vote for the candidate. Term, vote and promise do not change."""
         state, election = self._state, self.election
-        # Refuse, because the real vote could not be stored in time, and each failed election raises the term.
+        # With a stalled disk, refuse the pre-vote. This member could not store a real vote in time, so the
+        # election might fail and raise the term for nothing.
         if state.is_disk_stalled(now):
             withheld_until = max(withheld_until, now + state.timing.promise_s)
         is_newer, is_withheld = request.term > state.term, withheld_until > now
         is_up_to_date = state.log.is_up_to_date(request.last_log_index, request.last_log_term)
         granted = is_newer and is_up_to_date and not is_withheld
-        # A candidate with an outdated term gets no retry delay: it needs a newer term, and waiting for this
-        # member's promise to end would not help.
+        # Send a retry delay only if waiting would help. A candidate with an outdated term would still be refused
+        # after the delay.
         retry_after_s = withheld_until - now if is_withheld and is_newer else 0.0
         state.send_now(candidate, PreVoteResponse(state.term, request.term, granted, retry_after_s))
         may_yield = granted and self._yielded_in_term != state.term
@@ -135,8 +142,9 @@ class CandidateRole:
         if election is not None and response.request_term == election.term:
             election.unresponsive -= {sender}  # a late pre-vote response shows that the voter is reachable
         elif stage is Stage.PRE_VOTE and response.request_term == self._state.term + 1:
-            # The response came after its pre-vote round had ended, so lengthen future rounds. A round and its
-            # backoff must outlast the round trip, or competing candidates never finish an election.
+            # The response arrived after its pre-vote round had ended, so make future rounds longer. A round plus
+            # its backoff must take longer than a round trip. Otherwise competing candidates never finish an
+            # election.
             needed_s = min(2 * (now - self._pre_vote_began_at), self._state.timing.promise_max_s)
             self._pre_vote_timeout_s = max(self._pre_vote_timeout_s, needed_s)
         return False
@@ -164,9 +172,10 @@ class CandidateRole:
             self._begin_vote(now, message.release, frozenset())
 
     def on_release(self, now: float, *, crashed: bool) -> None:
-        """Schedule an election, because the leader has stopped for good and promises to it no longer bind.
+        """Schedule an election, because the leader has stopped for good.
 
-        The best-ranked voter campaigns immediately, and the others follow in the order of their rank.
+        The voters no longer have to wait for their election timeouts. The best-ranked voter campaigns immediately,
+        and the remaining voters follow in order of rank.
         """
         state = self._state
         if self.election is not None and self.election.stage is Stage.VOTE:
@@ -184,21 +193,24 @@ class CandidateRole:
     def has_vote(self) -> bool:
         """Return whether this member is a voter in any membership that may still be in force.
 
-        A member that is being demoted may hold the only copy of the log entry that demotes it, in which case no
-        other member can win an election. It must then campaign, and wins with the others' votes alone (Raft
-        dissertation, 4.2.2 and figure 4.6).
+        This includes a member whose demotion is not committed yet. Such a member may hold the only copy of the
+        entry that demotes it. Its log is then the most up to date, so no other member can win an election. The
+        member must therefore campaign, although its own vote does not count (Raft dissertation, 4.2.2 and figure
+        4.6).
         """
         state = self._state
         return any(state.me in each.all_voters for each in state.log.possible_memberships(state.commit_index))
 
     def is_vote_needed(self, now: float) -> bool:
-        """Return whether this member should delay closing until a leader has demoted it from voter.
+        """Return whether this member should delay closing until a leader has demoted it to learner.
 
-        This is the case while the others may need its vote and a leader exists that can demote it. The demotion
-        counts only once it is known to be committed, because the leader might crash before storing that entry and
-        restart in the joint membership. In a cluster of two, the remaining member could then not form a quorum. A
-        leader that was known a moment ago counts too, since the new leader is briefly unknown after a leadership
-        transfer.
+        The member should wait if the cluster may still need its vote, and if there is a leader to demote it. A
+        leader that was in contact a moment ago is enough, because the new leader is briefly unknown after a
+        leadership transfer.
+
+        The member waits until it knows that the demotion is committed. Before that, the leader could crash without
+        having stored the entry. The leader would then restart in the joint membership, in which this member still
+        votes. In a cluster of two, the leader could not form a quorum alone.
         """
         state = self._state
         had_leader_recently = now - state.leader_heard_at < state.timing.promise_max_s
@@ -231,7 +243,8 @@ class CandidateRole:
         if (withheld_until := state.promise.withheld_until()) > now:
             self._due = withheld_until
             return
-        # Compute the delay before `state.leader` is cleared, so that the old leader does not count as a rival.
+        # Compute the delay before clearing `state.leader`. Otherwise `_stagger_s` would count the old leader as a
+        # competing candidate.
         yield_s = self._stagger_s(now)
         state.leader = None
         self._pre_vote_began_at = now

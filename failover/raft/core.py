@@ -1,11 +1,12 @@
 """One member's Raft state machine: inputs go in, and one `Effects` value comes out.
 
-The driver calls any number of input methods (`receive`, `tick`, `propose`, `on_stored` and so on) and then
-`take_effects`. The same state and the same inputs always produce the same effects, because the time comes with
-each call and the random numbers come from the driver.
+The caller invokes any number of input methods, such as `receive`, `tick`, `propose` and `on_stored`. It then calls
+`take_effects` to get the actions that it must perform, such as sending messages and writing to disk. The core is
+deterministic, because the caller supplies both the time and the random numbers.
 
-`Core` compares terms and makes every change of role. The work within a role belongs to a private object, and
-anything that is only valid for one election or one term as leader is discarded together with its object:
+`Core` compares terms and makes every change of role. It delegates the work within each role to a private object.
+State that is valid for only one election, or for one term as leader, lives in an object that is discarded
+afterward. Two fields determine the current role:
 
     role             _candidate_role.election   _leader_role
     follower         None                       None
@@ -13,8 +14,8 @@ anything that is only valid for one election or one term as leader is discarded 
     candidate        a vote                     None
     leader           None                       set
 
-Every input first checks whether the lease has expired, so a process that was paused stops being the host before
-it does anything else.
+Every input first checks whether the lease has expired, so a process that was paused stops being the host before it
+does anything else.
 """
 
 from __future__ import annotations
@@ -84,9 +85,10 @@ class Core:
         self._candidate_role = CandidateRole(self._state, rng)
         self._leader_role: LeaderRole | None = None
         self._resigned_term: Term | None = None
-        """The term in which this member resigned as leader, until its server function has stopped.
+        """The term in which this member resigned as leader, or None if no resignation is pending.
 
-        The member then notifies the others that they may elect a new leader immediately.
+        The resignation is pending until the server function has stopped. This member then notifies the other
+        members that they may elect a new leader immediately.
         """
         self._candidate_role.reset_timer(now)
 
@@ -148,7 +150,10 @@ class Core:
         return self._leader_role.lease.until(self._leader_role.membership)
 
     def leader_contact(self, now: float) -> tuple[float, float]:
-        """Return when a leader was last in contact, and the length of the latest promise not to vote."""
+        """Return the time of the last contact with a leader, and the current election timeout.
+
+        The timeout is the length of this member's latest promise not to vote. On the leader, the time is `now`.
+        """
         state = self._state
         return state.leader_heard_at if self._leader_role is None else now, state.promise.granted_s
 
@@ -214,10 +219,10 @@ class Core:
                 assert_never(message)
 
     def receive_exit_notice(self, secret: bytes, now: float) -> bool:
-        """Handle an exit notice, the secret that a leader's watchdog sends when the leader's process dies.
+        """Handle a report that the leader's process has died, and return whether the report is genuine.
 
-        The notice is not authenticated. Returns True if it matches the hash that the current leader announced,
-        which proves that the leader has died.
+        The leader's watchdog process sends `secret` when the leader dies. The datagram is not authenticated, so
+        `secret` is checked against the hash that the current leader announced earlier.
         """
         self._check_lease(now)
         is_valid = self._follower_role.is_exit_notice(secret)
@@ -278,11 +283,13 @@ class Core:
         return self._leader_role.read_index(now) if self._leader_role is not None else None
 
     def read(self, now: float) -> int | None:
-        """Request a read index that a quorum confirms, and that therefore does not rely on clocks.
+        """Begin a linearizable read that does not rely on clocks.
+
+        A quorum must first confirm that this member is still the leader. The result then appears in
+        `Effects.reads`.
 
         Returns:
-            A number that identifies the result in a later `Effects.reads`, or None if the read is refused
-            immediately.
+            A number that identifies the result, or None if the read is refused immediately.
         """
         self._check_lease(now)
         return self._leader_role.begin_read() if self._leader_role is not None else None
@@ -290,7 +297,7 @@ class Core:
     def hand_over(self, target: MemberId | None, now: float) -> bool:
         """Begin a leadership transfer to `target`, or to the best-suited voter if `target` is None.
 
-        Returns False if this member is not the leader, or if no such member can take over.
+        Returns False if this member is not the leader, or if there is no suitable target.
         """
         self._check_lease(now)
         return self._leader_role is not None and self._leader_role.begin_transfer(target, now)
@@ -298,7 +305,8 @@ class Core:
     def resign(self, now: float, campaign_after_s: float = 0.0, reason: StopReason = StopReason.CLOSED) -> None:
         """Step down as leader now, without naming a successor.
 
-        Once the server function has stopped, the others are notified that they may hold an election immediately.
+        After its server function has stopped, this member notifies the other members that they may hold an
+        election immediately.
         """
         self._check_lease(now)
         if self._leader_role is not None:
@@ -330,8 +338,8 @@ class Core:
     def advance_leaving(self, now: float, *, is_overdue: bool) -> bool:
         """Take the next step of a graceful shutdown, and return True if this member must not close yet.
 
-        Call this after `set_leaving`. If `is_overdue` is true, the member stops waiting for a response that the
-        leader may never send.
+        Call this after `set_leaving`. Set `is_overdue` once the shutdown has taken too long. The member then stops
+        waiting for the leader's permission to close, which might never arrive.
         """
         state = self._state
         if self._leader_role is not None:
@@ -342,9 +350,8 @@ class Core:
         if self._candidate_role.is_vote_needed(now):
             must_wait = not (is_overdue and state.timing.voters_kept > 1)
         else:
-            # The leader may already be promoting this member to voter. If the promotion took effect after this
-            # member had closed, it could cost the others their quorum, so wait until the leader confirms that no
-            # promotion is pending.
+            # The leader may already be promoting this member to voter. A voter that has closed could cost the
+            # cluster its quorum. Wait until the leader confirms that no promotion is pending.
             must_wait = state.leader is not None and not self._follower_role.is_dismissed and not is_overdue
         if must_wait:
             self._follower_role.announce_closing()
@@ -398,15 +405,17 @@ class Core:
     def begin_generation(self, command: bytes, now: float) -> Entry:
         """Force recovery from quorum loss, by appending a membership that contains only this member.
 
-        This is the one operation that breaks Raft's rules. The others may have committed entries that this member
-        lacks, so the history forks. The new branch is called a generation, and the driver must never again deliver
-        a message from the old one. Uncommitted entries stay, since they may have been committed elsewhere. The
-        member then wins an election by itself and commits all of them.
+        This is the only operation that breaks Raft's rules. The other members may have committed entries that this
+        member lacks, so the cluster's history forks. Each branch of the history is called a generation. The caller
+        must never again pass a message from the old generation to this core.
+
+        This member keeps its uncommitted entries, because other members may have committed them. It then wins an
+        election as the only voter, and commits its whole log.
         """
         assert not self.recovery_blocker(now)
         state = self._state
         self._follower_role.leader_commit_index = LogIndex(0)
-        # The new term and the entry are stored in one write.
+        # The new term and the new membership entry reach the disk in the same write.
         self._become_follower(Term(state.term + 1), None, now)
         entry = Entry(LogIndex(state.log.last_index + 1), state.term, command, Membership(frozenset({state.me})))
         state.log.append(entry)
@@ -415,7 +424,10 @@ class Core:
     # --- completions of effects ---
 
     def on_stored(self, number: int, now: float) -> bool:
-        """Record that all writes up to `number` are durable. Return True if there may be new effects."""
+        """Record that all writes up to `number` are durable.
+
+        Returns True if `take_effects` may now have new actions for the caller.
+        """
         self._check_lease(now)
         state, disk = self._state, self._state.disk_progress
         was_candidate, commit_index = self._candidate_role.election is not None, state.commit_index
@@ -454,7 +466,10 @@ class Core:
             self._state.disk_progress.compact_to(upto)
 
     def on_snapshot_installed(self, now: float, *, succeeded: bool = True) -> None:
-        """Record the result of `install_snapshot`. An unreadable snapshot is treated as lost in transit."""
+        """Record whether the `Effects.install_snapshot` action succeeded.
+
+        If it failed because the snapshot was unreadable, the core behaves as if the snapshot had never arrived.
+        """
         self._check_lease(now)
         if succeeded:
             self._follower_role.on_snapshot_installed()
@@ -467,14 +482,17 @@ class Core:
             self._leader_role.replication.on_snapshot_sent(member, now, arrived=arrived)
 
     def on_member_restarted(self, member: MemberId) -> None:
-        """Record that `member` has restarted, and resend the hash with which it can verify a leader crash."""
+        """Record that `member` has restarted.
+
+        A leader then resends its `ExitCommitment`, which `member` needs to verify a report of the leader's crash.
+        """
         if self._leader_role is not None:
             self._leader_role.resend_commitment(member)
 
     # --- output ---
 
     def take_effects(self, now: float) -> Effects:
-        """Return everything that was decided since the last call."""
+        """Return the actions that have accumulated since the last call, which the caller must now perform."""
         state, disk, progress = self._state, self._state.disk_progress, self._state.apply_progress
         if self._leader_role is not None and not self._leader_role.flush(now):
             self._step_down(now)
@@ -488,10 +506,11 @@ class Core:
         return state.out.take(write, apply, take_snapshot, become_host, state.deadline)
 
     def idle_deadline(self, now: float) -> float | None:
-        """Return the time of the next `tick` if no effects are pending, or None if some may be.
+        """Return when `tick` is next due, or None if the caller must call `take_effects` instead.
 
-        Most inputs, such as heartbeat responses and acknowledgements beyond the quorum, cause no effects. This
-        check is much cheaper than collecting an empty `Effects` with `take_effects`.
+        Most inputs leave the caller nothing to do. Examples are heartbeat responses, and acknowledgements of
+        entries that are already committed. In those cases, this check is much cheaper than building an empty
+        `Effects`.
         """
         state, progress = self._state, self._state.apply_progress
         if state.out or state.disk_progress.has_changes or progress.wants_snapshot:
@@ -510,8 +529,8 @@ class Core:
         return self._candidate_role.deadline if self._leader_role is None else self._leader_role.deadline(now)
 
     def _may_take_snapshot(self) -> bool:
-        # Take no snapshot at a joint membership. Such a membership lists some members twice, which could make the
-        # snapshot's header too large for one datagram.
+        # Do not take a snapshot during joint consensus. A joint membership lists some members twice, which could
+        # make the snapshot's header too large for one datagram.
         at = self._state.log.membership_at(self.applied_index)
         return not self._state.is_witness and not (at is not None and at.membership.is_joint)
 
@@ -527,7 +546,7 @@ class Core:
     # --- terms and votes ---
 
     def _observe_term(self, term: Term, now: float) -> bool:
-        """Adopt `term` if it is higher than this member's, and return whether it is now the current term."""
+        """Adopt `term` if it is higher than this member's term. Return False if `term` is outdated."""
         if term > self._state.term:
             self._become_follower(term, None, now)
         return term == self._state.term
@@ -537,13 +556,15 @@ class Core:
     ) -> None:
         state, follower_role = self._state, self._follower_role
         if isinstance(message, AppendEntries) and not message.is_well_formed:
-            return  # No correct leader sends a malformed append. Ignoring it is safer than applying part of it.
+            # Only a faulty leader sends a malformed append. Ignoring the message is safer than applying part of
+            # it.
+            return
         if message.term < state.term:
             follower_role.reject_stale(sender, message)
             return
         if isinstance(message, Heartbeat) and message.term == state.promise.released_term:
-            # This heartbeat was delayed, and its leader has since stopped. Promising that leader not to vote would
-            # only delay the election.
+            # This is a delayed heartbeat from a leader that has since stopped. Answering it would restart this
+            # member's election timeout, and only delay the next election.
             return
         assert message.term > state.term or self._leader_role is None, "two leaders in one term"
         if message.term > state.term or self._candidate_role.election is not None or state.leader != sender:
@@ -568,8 +589,8 @@ class Core:
         if request.term >= state.term:
             if request.release is not None:
                 state.promise.void(request.release.term)
-            # A member that has promised not to vote does not even adopt the candidate's term. Otherwise any
-            # candidate could depose a leader that holds its lease.
+            # While its promise not to vote lasts, this member does not even adopt the candidate's term. A higher
+            # term would reach the leader and force it to step down, even though its lease is still valid.
             retry_after_s = max(0.0, self._vote_withheld_until(now) - now)
             if not retry_after_s:
                 self._observe_term(request.term, now)
@@ -592,7 +613,7 @@ class Core:
 
     def _vote_withheld_until(self, now: float) -> float:
         if self._leader_role is not None and not self._leader_role.has_released:
-            # Refuse for now. By the time the candidate retries, this leader may have lost its lease.
+            # A leader does not vote. Ask the candidate to retry later, when this leader may have lost its lease.
             return now + self._state.timing.promise_s
         return self._state.promise.withheld_until()
 
@@ -609,9 +630,9 @@ class Core:
             self._candidate_role.on_release(now, crashed=notice.crashed)
 
     def _release(self, notice: ReleaseNotice) -> None:
-        """Cancel this member's promises to the stopped leader, and forward the notice to the other members.
+        """Cancel this member's promise not to vote, and notify the other members that the leader has stopped.
 
-        Some of them may have no direct route to the old leader, and would otherwise miss the notice.
+        The notice is forwarded because some members may have no direct route to the old leader.
         """
         state = self._state
         state.promise.void(notice.term)

@@ -1,8 +1,9 @@
 """Tracks what has to be written, what is being written and what is durable.
 
-Writes complete in order, some time after the core has handed them to its driver, and the log may change meanwhile.
-A truncation therefore lowers the index that the pending writes can make durable. Otherwise a late completion would
-make the replacement entries look durable (the ABA problem of etcd's asynchronous storage writes).
+Writes complete asynchronously and in order. While a write is pending, the log may be truncated and new entries may
+take the same indexes. The completion of the old write must not mark those new entries as durable. A truncation
+therefore also lowers the last index recorded for each pending write. (This is the ABA problem of etcd's
+asynchronous storage writes.)
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ class DiskProgress:
 
     @property
     def vote_is_durable(self) -> bool:
-        """Whether the term and the vote are on disk, even if the rest of the hard state is not."""
+        """Whether the current term and vote are on disk. Other fields of `HardState` may still be unwritten."""
         return not self._vote_changed and not self._votes_pending
 
     def is_stalled(self, now: float, timeout_s: float) -> bool:
@@ -75,7 +76,7 @@ class DiskProgress:
             write.last_index = min(write.last_index, last)
 
     def compact_to(self, index: LogIndex) -> None:
-        """Delete the entries up to `index`, which a durable snapshot covers."""
+        """Make the next write delete the entries up to `index`. A stored snapshot already covers them."""
         self._compact_to = index
 
     def on_restored(self, index: LogIndex) -> None:
@@ -84,7 +85,7 @@ class DiskProgress:
         self.durable_index = max(min(self.durable_index, self._log.last_index), index)
 
     def next_write(self, hard_state: Callable[[], HardState], now: float) -> Write | None:
-        """Return the changes since the last call, or None if there are none."""
+        """Return a `Write` with all changes since the last call, or None if nothing has changed."""
         if not self.has_changes:
             return None
         self._number += 1
