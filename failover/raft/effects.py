@@ -1,7 +1,7 @@
-"""What the core asks its driver to do.
+"""The actions that the Raft core asks its caller to perform, such as sending messages and writing to disk.
 
-The driver makes no decisions. It executes the fields of `Effects` in their order, and reports each completion to
-the core (`Core.on_stored`, `Core.on_applied` and so on).
+The caller makes no decisions. It performs the actions in the order of the fields of `Effects`, and reports each
+completion to the core (`Core.on_stored`, `Core.on_applied` and so on).
 """
 
 from __future__ import annotations
@@ -14,9 +14,10 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 
 COALESCE_AFTER = 5
-"""Once this many messages are queued, a new heartbeat response replaces the previous one.
+"""Once this many messages are queued, a new heartbeat response replaces the previous response.
 
-Below the limit every heartbeat gets its own response, because the leader treats an unanswered heartbeat as lost.
+With a shorter queue, every heartbeat gets its own response. Otherwise the leader would assume that the unanswered
+heartbeats were lost.
 """
 
 
@@ -28,14 +29,21 @@ class StopReason(Enum):
     HIGHER_TERM = "higher term"
     """Another member has a higher term."""
     HANDED_OVER = "handed over"
-    """The host gave up its role on request, because it was closing, or because its server function failed."""
+    """The host gave up its role voluntarily.
+
+    Either a handover was requested, or the host was closing, or its server function failed.
+    """
     CLOSED = "closed"
     """This member was closed at a time when it could not transfer leadership to another member."""
 
 
 @immutable
 class HardState:
-    """What must survive a restart besides the log: the term and vote (Raft, figure 2), and a bound on promises."""
+    """The state that must survive a restart, apart from the log.
+
+    It consists of the term and the vote (Raft, figure 2), and a limit on how long this member may promise not to
+    vote.
+    """
 
     term: Term = Term(0)
     voted_for: MemberId | None = None
@@ -90,7 +98,7 @@ class Write:
 
 @immutable
 class Effects:
-    """Everything that the core's driver must do before it waits for the next input."""
+    """The actions that the caller of `Core` must perform before it waits for the next input."""
 
     stop_host: StopReason | None = None
     """If set, first cancel the server function, and call `Core.on_host_stopped` once it has exited."""
@@ -100,13 +108,16 @@ class Effects:
     See the Raft dissertation, 10.2.1.
     """
     write: Write | None = None
-    """Make this durable, then call `Core.on_stored`."""
+    """Write these changes to disk, and call `Core.on_stored` once they are durable."""
     messages_after_store: tuple[tuple[MemberId, Message], ...] = ()
     """Messages, such as votes and acknowledgements, to send only once `write` and earlier writes are durable."""
     apply: tuple[Entry, ...] = ()
     """Apply these committed entries in order, then call `Core.on_applied`."""
     install_snapshot: SnapshotMeta | None = None
-    """Store and restore the snapshot that was just received, then call `Core.on_snapshot_installed`."""
+    """Store the snapshot that was just received, and restore the state machine from it.
+
+    Call `Core.on_snapshot_installed` afterward.
+    """
     keep_snapshot: SnapshotMeta | None = None
     """On a witness, store the received snapshot without replacing the log, then call `Core.on_snapshot_stored`."""
     send_snapshot: tuple[MemberId, ...] = ()
@@ -122,14 +133,14 @@ class Effects:
 
     @property
     def concerns_application(self) -> bool:
-        """Whether there is anything to do besides sending messages and writing the log."""
+        """Whether any action is requested other than sending messages and writing to the log."""
         has_snapshot = self.install_snapshot or self.keep_snapshot or self.send_snapshot or self.take_snapshot
         return bool(self.apply or self.stop_host or self.become_host or self.reads or has_snapshot)
 
 
 @mutable
 class Outbox:
-    """Collects the effects that the follower, candidate and leader code produce until `Core.take_effects`."""
+    """Collects outgoing messages and other requested actions until `Core.take_effects` is called."""
 
     stop_host: StopReason | None = None
     messages_now: list[tuple[MemberId, Message]] = field(default_factory=list)
@@ -163,7 +174,7 @@ class Outbox:
         become_host: Term | None,
         deadline: float,
     ) -> Effects:
-        """Return the collected effects together with the given ones, and empty the outbox."""
+        """Build an `Effects` from the arguments and the contents of the outbox, and empty the outbox."""
         effects = Effects(
             stop_host=self.stop_host,
             messages_now=tuple(self.messages_now),

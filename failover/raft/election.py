@@ -14,9 +14,12 @@ from failover.raft.messages import PreVoteRequest, PreVoteResponse, Release, Vot
 
 RETRANSMIT_FIRST_S = 0.010
 RETRANSMIT_MAX_S = 0.1
-"""The longest interval between retransmissions of a vote request. It doubles from `RETRANSMIT_FIRST_S`."""
+"""The longest interval between retransmissions of a vote request.
+
+The interval starts at `RETRANSMIT_FIRST_S` and doubles with each retransmission.
+"""
 UNRESPONSIVE_TIMEOUT_S = 0.020
-"""How much longer a candidate waits once it can only win with the votes of unresponsive members."""
+"""The time left in an election round once the candidate cannot win without an unresponsive voter."""
 
 
 class Stage(Enum):
@@ -52,10 +55,11 @@ class Election:
         self.unresponsive = unresponsive
         """The voters that did not respond to the pre-vote, and are probably unreachable."""
         self._yield_s = yield_s
-        """Extra delay before asking again a voter that refused because it had promised not to vote.
+        """Extra seconds to wait before asking a voter again, after its promise not to vote has ended.
 
-        That voter may campaign the moment its promise ends, and should win if its rank is better. If both members
-        campaigned at once, each would get the other's pre-vote, and they would split the vote.
+        That voter may start its own campaign at that moment, and should win if it has the better rank. Without the
+        delay, both members could campaign at once. Each would get the other's pre-vote, and they would split the
+        real vote.
         """
         self._granted: set[MemberId] = {state.me} if stage is Stage.PRE_VOTE else set()
         self._refused: set[MemberId] = set()
@@ -89,7 +93,7 @@ class Election:
     def count(self, sender: MemberId, response: PreVoteResponse | VoteResponse, now: float) -> None:
         """Count a response to this round."""
         if sender not in self._send_at and sender not in self._granted | self._refused:
-            return  # not a voter in this round's membership
+            return  # the sender is not a voter in this round
         self.responded.add(sender)
         sent_at = self._first_sent_at.pop(sender, now)
         if response.granted:
@@ -124,7 +128,10 @@ class Election:
 
     @property
     def is_only_slow(self) -> bool:
-        """Whether no voter has refused in a real vote, so the missing votes are probably delayed by disks."""
+        """Whether this round is a real vote, not a pre-vote, and no voter has refused.
+
+        Any missing votes are then probably just delayed by slow disks.
+        """
         return self.stage is Stage.VOTE and not self._refused
 
     def has_reached_quorum(self) -> bool:
@@ -138,8 +145,9 @@ class Election:
         if self.stage is Stage.PRE_VOTE:
             state.send_now(voter, PreVoteRequest(self.term, last_index, last_term))
         else:
-            # The request may be sent while the candidate's own vote is being written, but not before the log that
-            # it describes is durable. After a crash the member may campaign for the same term with a shorter log,
-            # and a delayed vote that was granted for the longer log would then be counted.
+            # The request describes the candidate's log, so that log must be durable first. Otherwise the candidate
+            # could crash, lose entries and campaign again in the same term. It could then count a delayed vote
+            # that was granted for its earlier, longer log. The request need not wait for the candidate's own vote
+            # to be written.
             send = state.send_now if state.disk_progress.durable_index == last_index else state.send_after_store
             send(voter, VoteRequest(self.term, last_index, last_term, self._release))

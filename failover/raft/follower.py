@@ -1,7 +1,8 @@
-"""The follower's side of replication: appending, committing, promising and installing snapshots (Raft, 5.3, 7).
+"""The follower's role: handles the leader's entries, heartbeats and snapshots (Raft, 5.3 and 7).
 
-Datagrams may be duplicated, delayed and reordered. A follower therefore never drops an entry that matches the
-leader's, never moves an index back, and buffers out-of-order appends until the gap before them is filled.
+Datagrams may be duplicated, delayed and reordered. A follower therefore never deletes an entry that matches the
+leader's log, and never lets an old message lower an index. It buffers an append that arrives out of order until
+the missing entries have arrived.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ class FollowerRole:
     def reject_stale(
         self, sender: MemberId, message: AppendEntries | CommitNotice | Heartbeat | InstallSnapshot
     ) -> None:
-        """Reply to the leader of an earlier term with the current term, so that it steps down."""
+        """Reject a message from a leader of an earlier term.
+
+        The reply carries the current term, which makes that leader step down.
+        """
         state = self._state
         if isinstance(message, Heartbeat):
             state.send_after_store(sender, HeartbeatResponse(state.term, message.round, 0.0, state.log.last_index))
@@ -70,22 +74,25 @@ class FollowerRole:
             now < policy.deprioritized_until,
         )
         state.out.coalesce(sender, response)
-        # The response depends on only two stored values: this member's term, and the bound on promise length,
-        # which is already on disk. Once the term is durable too, respond without waiting for other writes.
+        # The response depends on two stored values: the term, and the limit on promise length. `grant` only uses a
+        # limit that is already on disk. If the term is on disk too, the response need not wait for other writes.
         if state.disk_progress.vote_is_durable:
             state.send_now(sender, response)
         else:
             state.send_after_store(sender, response)
 
     def on_announcement(self, message: RankingNotice | ExitCommitment) -> None:
-        """Store the leader's ranking of the members, or the hash with which its crash can be verified."""
+        """Store the leader's ranking of the members, or the hash that verifies a report of its crash."""
         if isinstance(message, RankingNotice):
             self._state.policy.fitness.order = message.members
         else:
             self._commitment = message
 
     def is_exit_notice(self, secret: bytes) -> bool:
-        """Return whether `secret` proves that the leader has died, by matching the hash that it announced."""
+        """Return whether `secret` matches the hash that the leader announced.
+
+        A match proves that the leader has died, because its watchdog process reveals the secret only then.
+        """
         return self._commitment == ExitCommitment(self._state.term, sha256(secret).digest())
 
     @property
@@ -104,11 +111,14 @@ class FollowerRole:
             state.send_now(state.leader, HeartbeatResponse(state.term, 0, 0.0, last_index, True, hint))
 
     def commit(self, index: LogIndex) -> None:
-        """Commit up to `index`. The leader has verified that this member's log matches its own that far."""
+        """Advance the commit index to `index`.
+
+        The leader has already verified that the two logs match up to that index.
+        """
         self._state.commit(min(index, self._state.log.last_index))
 
     def on_append(self, sender: MemberId, message: AppendEntries) -> None:
-        """Append the leader's entries, and respond with the index up to which the two logs now match."""
+        """Append the leader's entries, and reply with the last index at which the two logs match."""
         state = self._state
         self.leader_commit_index = max(self.leader_commit_index, message.commit_index)
         if state.installing is not None:
@@ -133,14 +143,15 @@ class FollowerRole:
         """Handle a fully received snapshot: install it, store it (on a witness), or just acknowledge it."""
         state = self._state
         if state.installing is not None or state.keeping is not None:
-            # The driver can hold only one received snapshot at a time. The leader will send this one again.
+            # Only one received snapshot can be held at a time, so ignore this one. The leader will send it again.
             return
         meta = SnapshotMeta(message.last_index, message.last_term, message.membership, message.membership_index)
         if meta.last_index > state.commit_index:
             state.installing = state.out.install_snapshot = meta
             return
-        # A witness takes no snapshots of its own, and needs the leader's to compact its log. The snapshot must
-        # cover only durable entries, so that the stored log has no gap.
+        # A witness takes no snapshots of its own, so it needs the leader's snapshot to compact its log. It keeps
+        # that snapshot only if all the entries that the snapshot covers are durable here. Otherwise the stored log
+        # would have a gap.
         usable_index = min(state.apply_progress.applied_index, state.disk_progress.durable_index)
         if state.is_witness and state.log.snapshot_index < meta.last_index <= usable_index:
             state.keeping = state.out.keep_snapshot = meta

@@ -1,17 +1,21 @@
 """The leader's role: heartbeats and the lease, membership changes, reads, and leadership transfer.
 
-There is one `LeaderRole` per term as leader, so none of its state can affect a later term.
+A member creates a new `LeaderRole` each time it is elected, so no state in this object can affect a later term.
 
-Leading is not the same as hosting. A leader becomes the host only once its no-op entry is committed and applied,
-it holds the lease, and no earlier server function of this member is still running. It hosts at most once per term.
+Being the leader is not the same as being the host. A leader becomes the host at most once per term, and only when
+three conditions hold:
 
-A leadership transfer (dissertation, 3.10) has three phases:
+- The no-op entry that it appended after its election is committed and applied.
+- It holds the lease.
+- No earlier server function of this member is still running.
 
-    waiting    The host continues until no membership change is in progress and the target is nearly caught up.
-               In this phase the transfer can still be abandoned without any effect.
-    stopped    The host has stopped. Its server function unwinds while the target receives the last entries.
+A leadership transfer (Raft dissertation, 3.10) has three phases:
+
+    waiting    The host keeps running until no membership change is in progress and the target is nearly caught
+               up. In this phase, the transfer can still be abandoned without any effect.
+    stopped    The host has stopped. Its server function is exiting while the target receives the last entries.
                Some member must now take over, so any voter that has the whole log may replace a slow target.
-    released   The promises of this term are void, and the target has been asked to campaign.
+    released   The voters are freed from their promises not to vote, and the target has been asked to campaign.
 """
 
 from __future__ import annotations
@@ -44,12 +48,13 @@ ABSENT_LEARNER_INTERVAL_S = 0.25
 It is longer than usual because there may be many such learners: a member that has closed stays in the membership.
 """
 HEARTBEAT_ATTEMPTS = 4
-"""How many times an unanswered heartbeat is retransmitted before the next regular heartbeat is due."""
+"""The maximum number of retransmissions of an unanswered heartbeat between two regular heartbeats."""
 COMMITMENT_ACKS = 3
-"""The leader sends `ExitCommitment` with each heartbeat until the member has answered this many heartbeats.
+"""How many heartbeats a member must answer before the leader stops sending `ExitCommitment` with them.
 
-That message lets the member verify a report of the leader's crash. It has no acknowledgement of its own, and is
-not repeated forever because members that run older versions log it as an unknown message.
+A member needs `ExitCommitment` to verify a report of the leader's crash. The message has no acknowledgement of its
+own, so the leader repeats it. The repetition is limited because older versions of the library log each copy as an
+unknown message.
 """
 
 
@@ -64,9 +69,9 @@ class Transfer:
     stopped: bool = False
     released: bool = False
     release_at: float = math.inf
-    """When the stopped host's lease ends.
+    """The time at which the stopped host's lease ends.
 
-    From then on, the target may be asked to campaign even if the old server function has not exited yet.
+    After this time, the leader may ask the target to campaign even if the old server function is still running.
     """
     to_any_at: float = math.inf
     retransmit_at: float = math.inf
@@ -102,7 +107,7 @@ class LeaderRole:
 
     @property
     def has_released(self) -> bool:
-        """Whether this leader has freed the voters from their promises, so that they can elect its successor."""
+        """Whether this leader has allowed the voters to elect its successor before their timeouts expire."""
         return self.transfer is not None and self.transfer.released
 
     @property
@@ -186,7 +191,10 @@ class LeaderRole:
         return True
 
     def flush(self, now: float) -> bool:
-        """Do the work that inputs since the last call have enabled, and send the resulting messages."""
+        """Act on the inputs since the last call, and send the resulting messages.
+
+        Returns False if this leader must step down.
+        """
         state = self._state
         if self.membership.is_joint and state.log.membership_index <= state.commit_index:
             self._append(b"", self.membership.leave_joint())
@@ -203,7 +211,7 @@ class LeaderRole:
         return True
 
     def is_idle(self, now: float) -> bool:
-        """Return True only if `flush` has nothing to do and this leader is not waiting to become the host."""
+        """Return True if `flush` certainly has nothing to do, and this leader is not waiting to host."""
         if not self.has_hosted or self.transfer is not None or self.reads.waiting or now >= self.policy.review_at:
             return False
         membership = self.membership
@@ -244,8 +252,9 @@ class LeaderRole:
             progress.commitment_acks += 1
         if message.round <= self.lease.round:
             self.reads.record_response(sender, message.round)
-        # A member grants only a short promise until it has stored a higher limit on disk. A lease that began with
-        # such a promise would expire before the next heartbeat, so ignore the promise and retransmit.
+        # A member can make only short promises not to vote until it has stored a higher limit on disk. A lease
+        # based on such a short promise would expire before the next heartbeat. Ignore the promise, and retransmit
+        # the heartbeat.
         is_too_short = 0 < message.promise_s < self._state.timing.promise_s / 2
         sent_at = self.lease.record_promise(sender, message.round, 0.0 if is_too_short else message.promise_s)
         if sent_at is not None:
@@ -301,7 +310,10 @@ class LeaderRole:
         return self._state.exit_commitment is not None and progress.commitment_acks < COMMITMENT_ACKS
 
     def resend_commitment(self, member: MemberId) -> None:
-        """Resend `ExitCommitment`, with which `member` can verify a leader crash, with its next heartbeats."""
+        """Send `ExitCommitment` to `member` again, along with the next heartbeats.
+
+        The member needs that message to verify a report of this leader's crash.
+        """
         if (progress := self.replication.progress.get(member)) is not None:
             progress.commitment_acks, progress.first_commitment_round = 0, self.lease.round + 1
 
@@ -336,11 +348,13 @@ class LeaderRole:
         now: float,
         new_witnesses: frozenset[MemberId] = frozenset(),
     ) -> Entry | None:
-        """Begin a change to these voters and learners. Return its first entry, or None if it must wait.
+        """Begin a membership change that results in these voters and learners.
 
-        Only one change runs at a time, and none begins before this leader has committed an entry in its own term.
-        That rule fixes the bug found in Raft's single-server changes in 2015, which affects joint consensus too. A
-        change is also refused if the lease would not hold under the new quorum.
+        Returns the first log entry of the change, or None if the change cannot begin now.
+
+        Only one change runs at a time. No change begins until this leader has committed an entry in its own term.
+        This second rule fixes a bug that was found in Raft's single-server changes in 2015, and that also affects
+        joint consensus. A change is also refused if this leader would have no valid lease under the new quorum.
         """
         current = self.membership
         if not self.has_committed_in_term or self.is_changing_membership or self.transfer is not None:
@@ -384,7 +398,7 @@ class LeaderRole:
             return
         if self._is_caretaker:
             must_transfer = self.has_committed_in_term
-        else:  # this leader cannot host while its previous server function is still running
+        else:  # transfer leadership if an earlier server function takes too long to exit
             is_unwinding = not state.host_is_stopped and state.host_term is None
             must_transfer = is_unwinding and now > self.policy.elected_at + state.timing.hand_over_s
         if must_transfer:

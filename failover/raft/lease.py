@@ -1,32 +1,36 @@
-"""Promises and the lease, which ensure that there is at most one host at any instant.
+"""The leader's lease, which ensures that there is at most one host at any instant.
 
 Raft allows at most one leader per term, but a deposed leader can keep running until it learns of the new term.
-That is harmless for the log. It is not harmless for a host, whose server function has effects outside the log, so
-a host must stop before its successor can be elected, even if it receives no messages at all.
+That is harmless for the log. A host, however, runs a server function that has side effects outside the log. A host
+must therefore stop before its successor can be elected, even if it receives no messages at all.
 
-A heartbeat asks its receiver to promise not to vote, even for itself, for P seconds. The leader holds a lease for
-as long as a quorum's promises are running, shortened to `LEASE_FRACTION` to allow for clock drift. A new leader
-needs the votes of a quorum, any two quorums share a member, and that member votes only after its promise has
-ended. The old lease is therefore over before a new leader can be elected. (Compare Raft, section 8, and Gray and
-Cheriton 1989.)
+Each heartbeat asks its receiver for a promise: not to vote, even for itself, for P seconds. The leader holds a
+lease while the promises of a quorum last. To allow for clock drift, the leader relies on only `LEASE_FRACTION` of
+each promise.
+
+A new leader needs the votes of a quorum, and any two quorums share a member. That member votes only after its
+promise has ended. The old lease is therefore over before a new leader can be elected. (Compare Raft, section 8,
+and Gray and Cheriton 1989.)
 
     leader      sends heartbeat |------- lease: 0.81 P -------|
     follower        receives it    |----------- promise: P -----------| may vote
 
-The leader counts each promise from the time it sent the heartbeat, and the follower from the time it received it.
-Network delay therefore only shortens the lease, and clocks need not be synchronized: they only have to run at
-about the same rate. The host stops `Timing.margin_s` before the lease ends. In a joint membership, the lease needs
-promises from a majority of both voter sets.
+The leader measures a promise from when it sent the heartbeat. The follower measures the same promise from when it
+received the heartbeat. Network delay can therefore only shorten the lease. The clocks need not be synchronized, as
+long as they run at about the same rate. The host stops `Timing.margin_s` before the lease ends. During joint
+consensus, the lease needs promises from a majority of the old voters and a majority of the new voters.
 
-Promises must survive a restart, but writing each one to disk would put an fsync into every heartbeat. Instead, a
-member stores a ceiling on the length of its promises, never grants more than the durable ceiling, and withholds
-its vote for that long after a restart.
+Promises must survive a restart, but writing each one to disk would add an fsync to every heartbeat. Instead, a
+member stores an upper limit on the length of its promises, called the ceiling. It never promises more than the
+stored ceiling. After a restart, it waits for that long before it votes.
 
-A release ends promises early, so that a leadership transfer or a detected crash does not have to wait for them. It
-proves that the leader of a term will never act as host again: the leader sends it once its server function has
-stopped, or its watchdog reveals that its process has died. Because that leader was elected, the leases of all
-earlier terms are over as well. A release therefore voids every promise up to its term, including those that a
-restarted member has forgotten, but none of a later term.
+A release is proof that the leader of a term will never act as host again. It lets a leadership transfer or a crash
+recovery proceed without waiting for the promises to end. Either the leader sends the release after its server
+function has stopped, or its watchdog reports that the leader's process has died.
+
+The leases of all earlier terms must have ended before that leader could be elected. A release therefore cancels
+every promise made in its term or earlier, including promises that a restarted member has forgotten. It never
+cancels a promise made in a later term.
 """
 
 from __future__ import annotations
@@ -40,9 +44,9 @@ from failover.raft.timing import LEASE_FRACTION, Timing
 ROUNDS_KEPT = 256
 """The number of recent heartbeat rounds whose send time is kept. Older responses do not renew the lease."""
 CEILING_HEADROOM = 1.25
-"""The stored limit on promise length is raised to this multiple of the requested length.
+"""When a leader requests a promise above the stored limit, the new limit is this multiple of the request.
 
-The headroom avoids another disk write each time that jitter makes the requested length slightly longer.
+Jitter often makes the next request slightly longer. The headroom avoids another disk write in that case.
 """
 
 
@@ -53,7 +57,7 @@ class Promise:
         self.ceiling_s = ceiling_s
         """The longest promise that this member may grant. This limit is stored on disk."""
         self.ceiling_written_s = ceiling_s
-        """The higher limit on promise length that is being written to disk, or `ceiling_s` if there is none."""
+        """The new value of `ceiling_s` while it is being written to disk. Otherwise equal to `ceiling_s`."""
         self._until = restarted_at + ceiling_s
         """When the last promise ends. After a restart this is unknown, so the longest possible one is assumed."""
         self._term = term
@@ -61,13 +65,17 @@ class Promise:
         self.granted_s = 0.0
         """The length of the most recent promise not to vote, in seconds."""
         self.released_term = Term(0)
-        """The latest term whose leader is known to have stopped, which canceled this member's promises."""
-        self.unwinding_until = -math.inf
-        """When this member's former lease ends, or -inf once its canceled server function has exited.
+        """The latest term whose leader is known to have stopped.
 
-        The member does not vote before then. A leader is part of the quorum that backs its own lease, so if it
-        stopped hosting with time left on the lease, its vote could otherwise elect another host while its own
-        server function is still running.
+        Promises not to vote that were made in that term or earlier are canceled.
+        """
+        self.unwinding_until = -math.inf
+        """The time until which a former host must not vote, because its server function is still exiting.
+
+        This is the end of the member's former lease. The value becomes -inf once the server function has exited.
+
+        A leader is part of the quorum that backs its own lease. If it voted before that lease ended, it could help
+        to elect a new host while its own server function was still running.
         """
 
     def grant(self, term: Term, asked_s: float, now: float) -> float:
@@ -118,13 +126,19 @@ class Lease:
         """The number of the latest round of heartbeats."""
         self._sent: dict[int, float] = {}
         self._asked: dict[int, float] = {}
-        """The longest promise requested in each heartbeat round. Longer promises in responses are capped at it."""
+        """The longest promise that was requested in each heartbeat round.
+
+        If a response promises more than was requested, only the requested length counts.
+        """
         self._backed_until: dict[MemberId, float] = {}
         self._first_due = first_due
         """A new leader that has not acquired a lease by this time steps down."""
         self._held = False
         self._known: tuple[Membership, float] | None = None
-        """The cached result of `until`, which changes only with a response or a new membership."""
+        """The cached result of `until`, with the membership that it was computed for.
+
+        The result changes only when a heartbeat response arrives or the membership changes.
+        """
 
     def begin_round(self, now: float, asked_s: float = math.inf) -> int:
         """Record that a new round of heartbeats is sent now, and return its number."""
@@ -135,10 +149,12 @@ class Lease:
         return self.round
 
     def record_promise(self, member: MemberId, round_: int, granted_s: float) -> float | None:
-        """Record a member's promise, and return when the heartbeat that requested it was sent.
+        """Record a member's promise not to vote, which answers heartbeat round `round_`.
 
-        Returns None if that heartbeat is too old to be remembered. The leader cannot know exactly when the promise
-        began, so to be safe it counts the promise from the time when it sent the heartbeat.
+        The leader cannot know exactly when the promise began. To be safe, it assumes the earliest possible time,
+        which is when it sent the heartbeat.
+
+        Returns that send time, or None if the round is so old that its send time has been discarded.
         """
         sent = self._sent.get(round_)
         if sent is not None and granted_s > 0:
@@ -150,8 +166,8 @@ class Lease:
     def until(self, membership: Membership) -> float:
         """Return when the lease ends under `membership`.
 
-        The leader's own promise counts as unlimited. It does not vote while it leads, and it stops hosting in the
-        same step in which it stops leading.
+        The leader counts itself as a voter whose promise not to vote never ends. This is safe because a leader
+        does not vote, and it stops hosting at the same moment as it stops leading.
         """
         if self._known is None or self._known[0] is not membership:
             self._known = (membership, membership.quorum_value(self._backing))
@@ -162,7 +178,7 @@ class Lease:
         return self.until(membership) - self._margin_s
 
     def expires_at(self, membership: Membership, now: float) -> float:
-        """Return when this leader must step down unless it receives more promises."""
+        """Return when this leader must step down, unless heartbeat responses extend its lease first."""
         usable = self.until(membership) - self._margin_s
         if self._held:
             return usable
