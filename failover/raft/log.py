@@ -21,10 +21,10 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 
 ENTRY_OVERHEAD = 64
-"""Bytes that are added to each entry's size, so that limits also apply to empty commands."""
+"""A fixed number of bytes added to each entry's size, so that empty entries count toward size limits."""
 
 _COMPACTED = Entry(LogIndex(0), Term(0))
-"""A placeholder for a compacted entry, until the unused front of the entry list is deleted in bulk."""
+"""A placeholder that replaces a compacted entry in the list. The placeholders are later deleted in bulk."""
 
 
 def total_size(entries: Sequence[Entry]) -> int:
@@ -69,8 +69,8 @@ class Log:
         """The position of the stored snapshot."""
         self._memberships = [MembershipAt(snapshot.membership_index, snapshot.membership)] if snapshot else []
         if stored and snapshot is not None and stored[0].index <= snapshot.last_index:
-            # The stored log starts before the end of the snapshot. Its first entry becomes the base, because the
-            # base's term must be known, and the term of the entry before it is not.
+            # The stored log overlaps the snapshot. The base is the entry just before the first one in memory, and
+            # its term must be known. No term is known before `stored[0]`, so that entry becomes the base.
             self._reset(stored[0].index, stored.pop(0).term)
         else:
             self._reset(self.snapshot_index, snapshot.last_term if snapshot else Term(0))
@@ -80,9 +80,10 @@ class Log:
 
     def _reset(self, base_index: LogIndex, base_term: Term) -> None:
         self.base_index = self.last_index = self._origin = base_index
-        """`_origin` is the log index just before `_entries[0]`.
+        """`_origin` is the log index of the entry just before `_entries[0]`.
 
-        It is lower than `base_index` while the list still starts with placeholders for compacted entries.
+        `_origin` equals `base_index`, unless `_entries` still starts with placeholders for compacted entries. In
+        that case, `_origin` is lower.
         """
         self.base_term = base_term
         self._entries: list[Entry] = []

@@ -45,7 +45,7 @@ class MemberState:
         self.leader_heard_at = now
         """The time of the last message from the current or previous leader; initially the start time."""
         self.host_term: Term | None = None
-        """The term in which this member is the host. Only a leader can be the host."""
+        """The current term if this member is the host, and otherwise None. Only a leader can be the host."""
         self.host_is_stopped = True
         """False while a server function is running or exiting. Until it exits, the member cannot host again."""
         self.is_application_busy = False
@@ -106,7 +106,8 @@ class MemberState:
         """Stop hosting, if this member is the host. `lease_until` is when its lease would have ended."""
         if self.host_term is None:
             return
-        # Cap the time for which this member withholds its vote, because the lease of a sole voter never ends.
+        # This member must not vote until its old lease ends. Limit that wait, because the lease never ends in a
+        # cluster with only one voter.
         self.promise.unwinding_until = min(lease_until, now + self.timing.promise_max_s)
         self.host_term = None
         self.out.stop_host = reason

@@ -1,13 +1,16 @@
 """Cluster membership (voters, learners and witnesses), and membership changes by joint consensus.
 
 Voters elect the leader and count toward commits. Learners only receive the log. A witness is a voter or learner
-that holds the log but runs no application, and it stays a witness for as long as it is a member.
+that holds the log but runs no application. A witness never becomes an ordinary member.
 
-A membership takes effect on each member when its entry is appended, not when it is committed (Raft, 6), and is
-rolled back if that entry is truncated. Members therefore switch at different times. If the voters changed in one
-step, a majority of the old set and a majority of the new set could be disjoint and elect two leaders. Every change
-of voters instead goes through a joint membership, in which a decision needs a majority of `voters` and also a
-majority of `outgoing`. For example, replacing voter C with learner D takes two entries:
+A member adopts a new membership as soon as it appends the entry, without waiting for the commit (Raft, 6). If the
+entry is later truncated, the member returns to the previous membership. Members therefore switch at different
+times.
+
+If the voters changed in one step, a majority of the old voters and a majority of the new voters might have no
+member in common. They could then elect two leaders. To prevent this, every change of voters passes through a joint
+membership. There, a decision needs a majority of the new `voters` and also a majority of the `outgoing` voters.
+For example, replacing voter C with learner D takes two entries:
 
     membership      voters    outgoing    learners    learners_next
     before          A B C     -           D           -
@@ -15,13 +18,15 @@ majority of `outgoing`. For example, replacing voter C with learner D takes two 
     leave_joint     A B D     -           C           -
 
 The leader appends the second entry automatically once the first is committed, even if an earlier leader began the
-change. Every quorum of the joint membership intersects every quorum of the memberships before and after it, so the
-old and the new voters can never decide independently. A demoted voter waits in `learners_next`, because it still
-votes in `outgoing` and a member cannot be both a voter and a learner. A change that affects only learners alters
-no quorum, and takes a single entry.
+change. Every quorum of the joint membership overlaps every quorum of the memberships before and after it. The old
+and the new voters can therefore never decide independently.
 
-`LeaderRole.change_membership` allows only one change at a time. It begins none until the leader has committed an
-entry of its own term, and refuses one that would remove the leader's vote or invalidate its lease.
+A member cannot be both a voter and a learner. A voter that is being demoted still votes in `outgoing`, so it is
+listed in `learners_next` until the change is complete. A change that affects only learners alters no quorum, and
+takes a single entry.
+
+`LeaderRole.change_membership` allows only one change at a time, and only after the leader has committed an entry
+in its own term. It also refuses a change that would remove the leader's vote or invalidate the leader's lease.
 """
 
 from __future__ import annotations
@@ -116,7 +121,7 @@ class Membership:
         learners: Collection[MemberId],
         new_witnesses: Collection[MemberId] = frozenset(),
     ) -> Membership:
-        """Return the joint membership that leads to exactly these voters and learners."""
+        """Return the joint membership that begins a change to exactly these voters and learners."""
         assert not self.is_joint
         new_voters, new_learners = frozenset(voters), frozenset(learners)
         return Membership(

@@ -14,7 +14,7 @@ DIGEST_SIZE = 32
 HINT_MAX = 255
 UNKNOWN_HINT = 0
 RANK_MAX = 63
-"""The highest rank that a voter can have in the order of preferred next hosts.
+"""The largest possible rank. A voter's rank is its position among the preferred next hosts, from 0.
 
 The codec allows at most 64 voters (`FROZENSET_ITEMS_MAX` in failover/encoding/bounds.py).
 """
@@ -61,9 +61,10 @@ class VoteRequest:
     last_log_index: LogIndex
     last_log_term: Term
     release: Release | None = None
-    """If set, an earlier leader has stopped, so the receiver may vote despite its promise to that leader.
+    """If set, states that the leader of `release.term` has stopped.
 
-    The leader of `release.term` has either transferred leadership, resigned or provably crashed.
+    That leader has transferred leadership, resigned or provably crashed. The receiver may therefore vote at once,
+    even if it had promised that leader not to vote.
     """
 
 
@@ -77,7 +78,10 @@ class PreVoteResponse:
     """The term copied from the request, so that the candidate can match the response to its election round."""
     granted: bool
     retry_after_s: float = 0.0
-    """Seconds until the candidate may retry, if the sender has promised not to vote or its disk is stalled."""
+    """How many seconds the candidate should wait before it asks again.
+
+    This is nonzero if the refusal is temporary: the sender has promised not to vote, or its disk is stalled.
+    """
 
 
 @immutable
@@ -98,12 +102,12 @@ class Heartbeat:
     round: int
     """The heartbeat's sequence number. The response echoes it, so that the leader can look up the send time."""
     promise_s: float
-    """How long the receiver should promise not to vote.
+    """How many seconds the receiver is asked to refrain from voting.
 
-    0 notifies a closing member that it is not a voter and may exit.
+    The value 0 has a special meaning: the receiver, which is closing, is no longer a voter and may exit.
     """
     commit_index: LogIndex
-    """The leader's commit index, capped at the last entry that the receiver is known to have."""
+    """The leader's commit index, or the last index that the receiver is known to have if that is lower."""
     rank: int | None = None
     """How many voters the leader prefers to the receiver as the next host, or None for a learner."""
 
@@ -113,7 +117,7 @@ class Heartbeat:
 
 @immutable
 class HeartbeatResponse:
-    """The response to a `Heartbeat`. It promises not to vote for a time, and reports the sender's status."""
+    """The response to a `Heartbeat`. It carries the sender's status and its promise not to vote."""
 
     term: Term
     round: int
@@ -126,7 +130,7 @@ class HeartbeatResponse:
     hint: int = UNKNOWN_HINT
     """The sender's fitness to host, from 1 to `HINT_MAX`, or 0 if unknown."""
     stands_last: bool = False
-    """The sender should be the last choice as host, because its server function failed or is busy."""
+    """Whether the sender should be the last choice as host, because its server function failed or is busy."""
 
     def __post_init__(self) -> None:
         require(0 <= self.hint <= HINT_MAX)
@@ -152,7 +156,10 @@ class AppendEntries:
 
     @property
     def is_well_formed(self) -> bool:
-        """Whether the entries are consecutive, and their terms never decrease or exceed the sender's."""
+        """Whether the entries have consecutive indexes and valid terms.
+
+        The terms must never decrease, and none may be higher than the sender's term.
+        """
         index, term = self.prev_log_index, self.prev_log_term
         for entry in self.entries:
             if entry.index != index + 1 or entry.term < term:
@@ -198,7 +205,7 @@ class CommitNotice:
 
 @immutable
 class InstallSnapshot:
-    """The header of a snapshot transfer (Raft, 7)."""
+    """Describes a snapshot that the leader sends to a follower (Raft, 7). It precedes the snapshot's data."""
 
     term: Term
     last_index: LogIndex
@@ -268,7 +275,7 @@ class ReleaseNotice:
 
     term: Term
     crashed: bool
-    """True if the leader's watchdog has proved that its process died, and False if the leader resigned."""
+    """True if the leader's process has died, as proved by its watchdog. False if the leader resigned."""
 
 
 Message = (

@@ -1,4 +1,4 @@
-"""Timeouts that grow after a member has failed as leader. They outlast the term in which the failure happened."""
+"""Timeouts that grow after a member has failed as leader. They keep their values in later terms."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ FAILED_TRANSFER_S = 5.0
 """For this long after a failed leadership transfer, its target is the last choice as successor."""
 COMMIT_TIMEOUT_S = 5.0
 COMMIT_TIMEOUT_MAX_S = 80.0
-"""The upper limit on how long a leader may fail to commit pending entries before it steps down.
+"""The upper limit on the commit timeout. A leader that commits nothing within that timeout steps down.
 
-The timeout starts at `COMMIT_TIMEOUT_S`, because a slow link needs seconds to deliver a full window of entries. It
-doubles each time it expires, and is reset by the next commit.
+The timeout runs only while entries are pending. It starts at `COMMIT_TIMEOUT_S`, because a slow link needs seconds
+to deliver all the entries in flight. It doubles each time it expires, and the next commit resets it.
 """
 DISK_TIMEOUT_S = 2.0
 """How long a leader's disk write may take before the leader transfers leadership.
@@ -42,10 +42,10 @@ class FailedTransfers:
 
 
 class DiskTimeout:
-    """How long a write may take before the leader transfers leadership to a member with a faster disk.
+    """How long a disk write may take before the leader hands over to a member with a faster disk.
 
-    The timeout doubles with each such leadership transfer. Otherwise, if all disks were slow, the host would
-    change on every write.
+    The timeout doubles with each such handover. Otherwise, a cluster in which all disks are slow would migrate its
+    host on every write.
     """
 
     def __init__(self, least_s: float) -> None:

@@ -28,12 +28,18 @@ STEADY_S = 0.5
 An unreliable voter could cost the cluster its quorum.
 """
 HEARTBEATS_MISSED_MAX = 4
-"""A learner that has missed more heartbeats than this is not promoted to voter, because it may have closed."""
+"""The most heartbeats that a learner may have missed and still be promoted to voter.
+
+A learner that has missed more may have shut down.
+"""
 LATE_LEARNER_S = 0.25
 """How long to delay demoting a closing voter while a learner that could replace it has not responded yet."""
 ANNOUNCE_CHANGE_S = 0.5
 ANNOUNCE_AGAIN_S = 5.0
-"""The interval at which the leader resends an unchanged ranking. `ANNOUNCE_CHANGE_S` applies after a change."""
+"""Seconds between announcements of the members' ranking, while the ranking stays the same.
+
+After a change, the shorter interval `ANNOUNCE_CHANGE_S` applies.
+"""
 
 
 class PolicyState:
@@ -103,7 +109,7 @@ class LeaderPolicy:
     # --- ranking and voters ---
 
     def review(self, now: float, *, is_leaving: bool, is_host: bool) -> Advice:
-        """Rank the members, and recommend any change of voters or leadership transfer to a fitter member."""
+        """Rank the members, and recommend whether to change the voters or to hand over to a fitter member."""
         self.review_at = now + REVIEW_INTERVAL_S
         membership = self._membership
         health = self._health(membership, now, is_leaving=is_leaving)
@@ -112,7 +118,8 @@ class LeaderPolicy:
         if now >= self._announced_at + (ANNOUNCE_CHANGE_S if self._has_ranking_changed else ANNOUNCE_AGAIN_S):
             self._announced_at, self._has_ranking_changed, ranking = now, False, self.ranking.order
         if self._me not in membership.voters:
-            return Advice(ranking)  # this leader is being demoted, so leave other decisions to its successor
+            # This leader is being demoted, so it leaves the choice of voters and host to its successor.
+            return Advice(ranking)
         voters = self._better_voters(membership, health, now)
         return Advice(ranking, voters, self._fitter_host(membership, health, now) if is_host else None)
 
@@ -122,9 +129,9 @@ class LeaderPolicy:
 
     def _health(self, membership: Membership, now: float, *, is_leaving: bool) -> dict[MemberId, MemberHealth]:
         me, timing, witnesses = self._me, self._timing, membership.witnesses
-        # Changing the voters is urgent if a voter is closing or if the leader is a witness. In those cases, wait
-        # neither for unresponsive voters to return nor for learners to prove reliable. A closing learner does not
-        # make it urgent, or members that join only briefly would be promoted needlessly.
+        # Changing the voters is urgent if a voter is closing or if the leader is a witness. In an urgent case, do
+        # not wait for unresponsive voters to return or for learners to prove reliable. A closing learner is not an
+        # urgent case. If it were, members that join only briefly would be promoted needlessly.
         is_closing = any(each.is_leaving for m, each in self._progress.items() if m in membership.all_voters)
         is_urgent = is_leaving or me in witnesses or is_closing
         grace_s, steady_s = (REACHABLE_S, 0.0) if is_urgent else (timing.voter_grace_s, STEADY_S)
@@ -169,8 +176,9 @@ class LeaderPolicy:
         fitter = voter_selection.fitter_host(membership, me=self._me, health=health, margin=timing.fitter_margin)
         if self._fitter.update(fitter, now) < timing.fitter_dwell_s or fitter is None or now < self._rests_until:
             return None
-        # Double the cooldown. If hosting itself lowers a member's fitness, leadership would otherwise keep moving
-        # between members at the same rate forever.
+        # Double the cooldown before the next handover. Hosting may itself lower a member's fitness score, so that
+        # another member always looks fitter. With a fixed cooldown, leadership would then keep moving forever at
+        # the same rate.
         self._state.fitter_rest_s *= 2
         self._rests_until = now + self._state.fitter_rest_s
         return fitter
@@ -208,7 +216,10 @@ class LeaderPolicy:
         return self._membership.has_quorum(reachable) and bool(self.successors(now))
 
     def can_commit_without_disk(self, durable_index: LogIndex, now: float) -> bool:
-        """Return whether a leadership transfer would help, given a local disk stalled at `durable_index`."""
+        """Return whether another member could take over and make more progress than this leader.
+
+        This leader's disk is stalled, and has stored the log only up to `durable_index`.
+        """
         target = self.best(self.successors(now), now)
         is_ahead = target is not None and self._progress[target].match_index > durable_index
         return is_ahead and self.others_can_elect(now)
@@ -222,12 +233,15 @@ class LeaderPolicy:
     def check_stalled(self, commit_index: LogIndex, now: float) -> bool:
         """Return True if the leader should step down because its entries are not reaching a quorum.
 
-        In that case, this also doubles the commit timeout and makes this member campaign last for a while.
+        When it returns True, this method also doubles the commit timeout. For a while, this member then lets the
+        other voters campaign first.
 
-        Heartbeats are small and appends are not, so a link may deliver heartbeats and lose appends. Such a leader
-        would keep its lease and block the election of a better one forever (cockroachdb/cockroach#107060 describes
-        a similar case). Entries that a follower has received but not yet stored count as progress, and so do
-        snapshots in flight.
+        A bad link may deliver small heartbeats but lose large appends. Without this check, a leader on such a link
+        would keep its lease forever, and no better leader could be elected. cockroachdb/cockroach#107060 describes
+        a similar case.
+
+        An entry counts as having reached a follower even if the follower has not stored it yet. A snapshot in
+        flight also counts as progress.
         """
         state = self._state
         has_advanced = self._commit_index is not None and commit_index > self._commit_index

@@ -1,12 +1,15 @@
-"""The length of the promises that a leader requests, which is also its followers' election timeout.
+"""Adapts the election timeout to the network.
 
-Each member is asked for `Timing.promise_s` plus enough to cover its smoothed round-trip time, so the lease
-survives equally long stalls at any latency. If a leader loses its lease but is back in contact within
-`Timing.promise_max_s`, its links stall for longer than `promise_s` allows. It then doubles that part of its future
-promises, and the increase decays with a half-life of ten minutes. No promise exceeds `promise_max_s`.
+With each heartbeat, the leader asks a follower to promise not to vote for a time. The length of that promise is
+the follower's election timeout. It is a base length plus an allowance for the follower's smoothed round-trip time.
+The allowance lets the lease survive equally long stalls at any latency. No promise exceeds `Timing.promise_max_s`.
 
-This is policy. A promise that is too short deposes a healthy host, and one that is too long delays the failover
-from a silent one, but neither can produce two hosts.
+The base length starts at `Timing.promise_s`. A leader may lose its lease but be back in contact within
+`promise_max_s`. This shows that the network stalls for longer than the base length allows, so that member doubles
+its base length. The increase decays with a half-life of ten minutes.
+
+These choices affect only availability. A timeout that is too short deposes a healthy host. A timeout that is too
+long delays the failover from an unresponsive host. Neither can produce two hosts.
 """
 
 from __future__ import annotations
@@ -20,7 +23,10 @@ BACKOFF_HALF_LIFE_S = 600.0
 
 
 class PromiseLength:
-    """Computes the length of the promises that a leader requests. The backoff carries over to later terms."""
+    """Computes the election timeout that a leader requests from each follower.
+
+    The timeout grows after the leader has lost its lease, and the increase carries over to later terms.
+    """
 
     def __init__(self, timing: Timing) -> None:
         self._timing = timing
@@ -37,7 +43,10 @@ class PromiseLength:
         self._lease_lost_at = now
 
     def on_leader_known(self, now: float) -> None:
-        """Record that there is a leader again. If the outage was brief, request longer promises in future."""
+        """Record that there is a leader again.
+
+        If this member lost its lease only a moment ago, it requests longer election timeouts from now on.
+        """
         if now - self._lease_lost_at < self._timing.promise_max_s:
             self._backoff.add(2 * self.seconds(0.0, now) - self._timing.promise_s, now)
         self._lease_lost_at = -math.inf

@@ -1,8 +1,10 @@
 """Orders the members by their fitness to host.
 
-A rank only delays a member's own campaign by a few milliseconds, so that the fittest of the up-to-date voters
-campaigns first. No vote depends on it. Implementations in which priorities can refuse a vote have had elections
-that no member could win (NuRaft#661, #270, #436).
+A member's rank has one effect: it delays that member's own campaign by a few milliseconds. The fittest up-to-date
+voter therefore campaigns first.
+
+A voter never refuses a candidate because of its rank. Raft implementations that refuse votes by priority have had
+elections that no member could win (NuRaft#661, #270, #436).
 """
 
 from __future__ import annotations
@@ -92,7 +94,8 @@ class Fitness:
         self.rank: int | None = None
         """How many voters should campaign before this member, according to the last heartbeat.
 
-        If this is None, the member campaigns after all ranked voters.
+        None means that the leader has assigned no rank. The member then campaigns after all voters that have a
+        rank.
         """
         self.order: tuple[Ranked, ...] = ()
         """The members from the fittest to the least fit, as last ranked by the current or previous leader."""

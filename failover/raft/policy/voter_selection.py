@@ -1,14 +1,14 @@
 """Decides which members should vote, as a pure function of the membership and the members' health.
 
-- The voters are the fittest available members. Their number is odd, and at most five. As an exception, both
-  members of a two-member cluster vote, and adding a witness to such a cluster gives it three voters.
-- A voter that has failed or is closing is replaced by a learner. A failed voter is also demoted without a
-  replacement if the others can then survive more failures.
+- The voters are the fittest available members. Their number is odd, and at most five.
+- A cluster of two is an exception: both members vote. If a witness joins such a cluster, all three vote.
+- A voter that has failed or is closing is replaced by a learner. If there is no replacement, a failed voter is
+  still demoted when the remaining voters can then survive more failures.
 - Closing voters are not demoted if that would leave fewer voters than `Timing.voters_kept`.
-- All other members are learners. No member is ever removed here.
+- All other members are learners. This module never removes a member.
 
-A set of n voters of which p are available survives p - majority(n) more failures. No change lowers that number,
-and every change improves `_score`, so the changes cannot continue forever.
+If p of n voters are available, the cluster survives p - majority(n) more failures. No change of voters lowers that
+number. Every change also improves `_score`, so the changes eventually stop.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ Health = Mapping[MemberId, MemberHealth]
 def voters_wanted(
     membership: Membership, *, me: MemberId, health: Health, swap: Swap | None = None, kept: int = 1
 ) -> frozenset[MemberId] | None:
-    """Return the voters to change to, or None if the current ones should stay.
+    """Return the recommended new set of voters, or None if the current voters should stay.
 
     Args:
         membership: the membership in force.
         me: the leader. It always stays a voter, because it transfers leadership before it leaves.
         health: the health of every member, including the leader.
-        swap: a voter to replace, and a learner that has been clearly fitter than that voter for long enough.
-        kept: the minimum number of voters to keep as members close (`Timing.voters_kept`).
+        swap: a voter and the learner that should replace it, because the learner has long been clearly fitter.
+        kept: the minimum number of voters that remain when members close (`Timing.voters_kept`).
     """
     if membership.is_joint or _should_defer_to_player(membership, me, health):
         return None
@@ -47,8 +47,8 @@ def voters_wanted(
     available = _by_preference(present | spare, present, me, health)
     size = _voter_count(available, health, at_most=max(VOTERS_MAX, len(present)))
     wanted = frozenset(available[:size])
-    # Keep a failed member as a third voter. The quorum is two either way, and fault tolerance returns as soon as
-    # that member reconnects.
+    # Keep a failed member as a third voter. Two voters and three voters both need a quorum of two, so this costs
+    # nothing. As soon as that member reconnects, the cluster can survive a failure again.
     if size == 2:
         failed = {voter for voter in membership.voters - present if not health[voter].is_leaving}
         wanted |= frozenset(_by_preference(failed, failed, me, health)[:1])
@@ -65,10 +65,12 @@ def voters_wanted(
 
 
 def overlooks_late_learner(membership: Membership, voters: Collection[MemberId], health: Health) -> bool:
-    """Return whether `voters` drops a closing voter that a slow learner might still replace.
+    """Return whether changing to `voters` would shrink the set of voters too early.
 
-    A leader that has just taken over receives the members' first responses one by one. If it reduced three voters
-    to two before a fourth member had responded, its own crash would leave the cluster without a quorum.
+    This is the case if a voter is closing, and a learner that might replace it is not ready yet.
+
+    A new leader receives the members' first responses one by one. It could reduce three voters to two just before
+    a fourth member responds. If the leader then crashed, the cluster would have no quorum.
     """
     return (
         len(voters) < len(membership.voters)
@@ -105,7 +107,10 @@ def _comparable(members: Iterable[MemberId], health: Health) -> list[MemberHealt
 
 
 def _should_defer_to_player(membership: Membership, me: MemberId, health: Health) -> bool:
-    """Return whether the leader is a witness that should leave the choice of voters to its successor."""
+    """Return whether this leader should leave the choice of voters to the next leader.
+
+    This applies if the leader is a witness, and a voter that can host is ready to take over.
+    """
     voters = (health[voter] for voter in membership.voters)
     return health[me].is_witness and any(h.is_ready and not h.is_witness and not h.is_absent for h in voters)
 
@@ -146,7 +151,8 @@ def _score(
         -sum(health[voter].is_leaving for voter in voters),
         survivable(voters, available),
         # Prefer an odd number of voters, since four survive no more failures than three. Two voters are also
-        # acceptable, unless one is a witness, on which the only possible host would then depend.
+        # acceptable, unless one is a witness. In that case, a failure of the witness would needlessly stop the
+        # only possible host.
         len(voters) % 2 == 1 or (len(voters) == 2 and not any(health[voter].is_witness for voter in voters)),
         sum(not health[voter].is_witness for voter in present),
         len(present),
