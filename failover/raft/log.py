@@ -75,7 +75,7 @@ class Log:
         else:
             self._reset(self.snapshot_index, snapshot.last_term if snapshot else Term(0))
         is_consecutive = all(entry.index == index for index, entry in enumerate(stored, self.base_index + 1))
-        require(is_consecutive, "a gap in the stored log")
+        require(is_consecutive, "the stored log has a gap: its entries are not consecutive")
         self.extend(stored)
 
     def _reset(self, base_index: LogIndex, base_term: Term) -> None:
