@@ -79,52 +79,66 @@ class Progress:
 
         # What the follower reports in its heartbeat responses.
         self.reported_index = LogIndex(0)
-        """The last log index that the follower reported. Its entries may not be durable or match the leader's."""
+        """The last log index that the follower reported.
+
+        The follower's entries up to this index might not be durable yet, and might differ from the leader's.
+        """
         self.is_leaving = self.is_deprioritized = False
         self._leaving_round = 0
-        """The heartbeat round that was current when the follower last reported that it is closing.
+        """The heartbeat round in which the follower last reported that it is closing.
 
-        Only a response to a later round can clear `is_leaving`, since responses may arrive out of order.
+        This is the leader's round number at the time when the report arrived. Responses can arrive out of order,
+        so only a response to a later round may clear `is_leaving`.
         """
         self.hint: int | None = None
         self._caught_up_at = -math.inf
         self._ready_since = math.inf
 
-        # Heartbeats.
+        # The state of the heartbeats to this follower.
         self.heartbeat_due = math.inf
         """When an unanswered heartbeat is retransmitted."""
         self.heartbeat_attempts = 0
         self.heartbeat_round_trip = RoundTrip(INITIAL_ROUND_TRIP_S)
         self.commitment_acks = 0
-        """How many heartbeats the follower has answered since `ExitCommitment` began to be sent with them."""
+        """How many heartbeats the follower has answered that were sent together with an `ExitCommitment`."""
         self.first_commitment_round = 0
         """The first heartbeat round that counts toward `commitment_acks`.
 
-        Earlier rounds did not deliver `ExitCommitment` to the follower's current process.
+        A follower loses the `ExitCommitment` when it restarts, so rounds from before the restart do not count.
         """
 
-        # Appends.
+        # The state of the appends to this follower.
         self._append_round_trip = RoundTrip(2 * INITIAL_ROUND_TRIP_S)
         self._in_flight: deque[Sent] = deque()
         self._in_flight_bytes = 0
         self._probe_in_flight = False
         self._waiting_since = math.inf
-        """When the oldest unanswered append was first sent. A probe's round-trip time is measured from then."""
+        """When the leader began to wait for the oldest unanswered append.
+
+        The round-trip time of a probe is measured from this time.
+        """
         self._backoff_factor = 1
         self.retransmit_at = math.inf
 
         # Snapshots.
         self._snapshot_index, self._snapshot_term = LogIndex(0), Term(0)
-        """The index and term of the last entry that the snapshot being sent is known to cover."""
+        """The index and term of the last entry in the snapshot being sent.
+
+        These are lower bounds: the snapshot that is actually sent may be newer.
+        """
         self._has_snapshot_arrived = False
         self.should_have_snapshot = False
-        """True once the follower has been probed after the snapshot arrived.
+        """True if the snapshot has reached the follower, and the leader has sent a probe since then.
 
-        If the follower rejects that probe, it did not install the snapshot, because it crashed or was busy with
-        another snapshot.
+        If the follower rejects that probe, the snapshot was not installed. The follower either crashed or was busy
+        with another snapshot.
         """
         self.offered_index = self._held_index = LogIndex(0)
-        """For a witness, the last index of the newest snapshot sent to it, and of the newest one it holds."""
+        """The last log indexes of two snapshots. Both are used only if the follower is a witness.
+
+        `offered_index` belongs to the newest snapshot sent to the witness. `_held_index` belongs to the newest
+        snapshot that the witness has stored.
+        """
         self._snapshot_due = -math.inf
         self._snapshot_backoff_s = 0.0
 
@@ -144,7 +158,10 @@ class Progress:
         return self.sending is REPLICATE and self.match_index + CAUGHT_UP_ENTRIES > last_index
 
     def record_contact(self, now: float) -> None:
-        """Record any response from the follower, and reset the retransmission backoff so that it catches up."""
+        """Record that the follower has responded, and reset the retransmission backoff.
+
+        The reset lets a follower that was unreachable catch up quickly.
+        """
         self.heard_at = now
         if self._backoff_factor > 1 or not self._append_round_trip.is_measured:
             self._backoff_factor = 1
@@ -240,7 +257,8 @@ class Progress:
         """Record that the follower's log does not match at index `at`. Return False for a stale rejection."""
         if self.sending is REPLICATE:
             if at <= self.match_index:
-                return False  # stale, because entries that have matched keep matching for the rest of the term
+                # A stale rejection: once the logs match at an index, they match there for the rest of the term.
+                return False
         elif self.sending is SNAPSHOT or at != self.next_index - 1:
             return False
         self._enter(PROBE)
@@ -248,11 +266,14 @@ class Progress:
         return True
 
     def fast_retransmit(self, after: LogIndex, end: LogIndex, now: float) -> LogIndex | None:
-        """Decide whether to retransmit early, because the follower lacks the entries `after + 1` to `end`.
+        """Decide whether to retransmit an append before its timeout.
 
-        Returns the last index to retransmit. Returns None if the missing append was retransmitted less than a
-        round trip ago, if the next append was sent so soon after it that the two may merely have been reordered,
-        or if it is so large that the network layer retransmits it in chunks.
+        The follower has reported that it lacks the entries from `after + 1` to `end`. Returns the last index to
+        retransmit, or None in these cases:
+
+        - The missing append was already retransmitted less than a round trip ago.
+        - The missing append and the next one were sent so close together that they may just have been reordered.
+        - The missing append is so large that the network layer splits it into chunks and retransmits them itself.
         """
         missing = next((sent for sent in self._in_flight if sent.last_index > after), None)
         beyond = next((sent for sent in self._in_flight if sent.last_index > end), None)
@@ -271,16 +292,16 @@ class Progress:
     def on_timeout(self, base_index: LogIndex) -> None:
         """Treat the appends in flight as lost: probe from the last known match, and double the timeout.
 
-        The probe never goes below `base_index`, the start of the compacted log. A snapshot is sent only once the
-        follower responds, because otherwise the leader would read and send it over and over to an unreachable
-        follower.
+        The probe never goes below `base_index`, because earlier entries have been compacted. A follower that needs
+        those entries gets a snapshot, but only after it has answered the probe. Otherwise the leader would read
+        and send the snapshot over and over to an unreachable follower.
         """
         waiting_since = self._waiting_since
         self._enter(PROBE)
         if self.match_index:
             self.next_index = LogIndex(self.match_index + 1)
         self.next_index = LogIndex(max(self.next_index, base_index + 1))
-        # Keep the original send time, so that a late response yields its true round-trip time.
+        # Keep the original send time. If a late response arrives, its round-trip time is then measured correctly.
         self._waiting_since = waiting_since
         self._backoff_factor = min(2 * self._backoff_factor, 256)
 
@@ -301,12 +322,15 @@ class Progress:
         return True
 
     def record_snapshot_probe(self, now: float) -> None:
-        """Record a probe sent during a snapshot transfer, in case the follower's acknowledgement was lost."""
+        """Record that a probe was sent during a snapshot transfer.
+
+        Such probes are needed because the follower's acknowledgement of the snapshot may get lost.
+        """
         self.retransmit_at = now + RETRANSMIT_MAX_S
         self.should_have_snapshot = self._has_snapshot_arrived
 
     def on_snapshot_arrived(self) -> None:
-        """Record that the whole snapshot has reached the follower, which may not have stored it yet."""
+        """Record that the whole snapshot has reached the follower. The follower might not have stored it yet."""
         self._has_snapshot_arrived = self.sending is SNAPSHOT
 
     def predates_snapshot(self, index: LogIndex) -> bool:
@@ -318,13 +342,19 @@ class Progress:
         return self.sending is SNAPSHOT and hint_index >= self._snapshot_index and hint_term >= self._snapshot_term
 
     def end_snapshot(self, last_index: LogIndex) -> None:
-        """Stop waiting for the snapshot transfer and probe the follower, which may need another snapshot."""
+        """Leave the SNAPSHOT state and return to probing.
+
+        The next probe shows whether the follower needs another snapshot.
+        """
         if self.sending is SNAPSHOT:
             self._enter(PROBE)
             self.next_index = LogIndex(max(self.match_index, last_index) + 1)
 
     def on_snapshot_failed(self, last_index: LogIndex, now: float) -> None:
-        """End a failed snapshot transfer, and delay the next attempt, since each reads the whole snapshot."""
+        """End a failed snapshot transfer, and back off before the next attempt.
+
+        Attempts are expensive, because the leader reads the whole snapshot each time.
+        """
         backoff_s = self._snapshot_backoff_s
         self._snapshot_due = now + backoff_s
         self._snapshot_backoff_s = min(max(2 * backoff_s, SNAPSHOT_BACKOFF_FIRST_S), SNAPSHOT_BACKOFF_MAX_S)
@@ -332,9 +362,10 @@ class Progress:
         self.end_snapshot(last_index)
 
     def offer_snapshot(self, held_index: LogIndex, last_index: LogIndex, now: float) -> bool:
-        """Return True if a witness should be sent the leader's snapshot now. Each snapshot is offered once.
+        """Return True if the leader should send its snapshot to this follower, a witness, now.
 
-        The witness's own snapshot ends at `held_index`, and the leader's ends at `last_index`.
+        The same snapshot is not offered twice, unless its transfer fails. `held_index` is the last index of the
+        witness's snapshot, and `last_index` is the last index of the leader's snapshot.
         """
         if held_index > self._held_index:
             self._held_index, self._snapshot_backoff_s = held_index, 0.0
@@ -355,7 +386,7 @@ class Progress:
         least_s = self._timing.repeat_min_s
         timeout_s = self._append_round_trip.timeout_s(least_s)
         if not self._append_round_trip.is_measured:
-            # No append has been timed yet, so base the timeout on the heartbeat round trip. Otherwise a lost first
-            # append would keep a new leader from hosting for too long.
+            # The round-trip time of appends has not been measured yet, so use that of heartbeats. A new leader
+            # cannot host until its first append is committed, so a long timeout here could delay the failover.
             timeout_s = min(timeout_s, self.heartbeat_round_trip.timeout_s(least_s) + INITIAL_ROUND_TRIP_S)
         return min(RETRANSMIT_MAX_S, timeout_s * self._backoff_factor)

@@ -1,9 +1,11 @@
-"""Linearizable reads that a quorum confirms, and that therefore do not rely on clocks (dissertation, 6.4).
+"""Linearizable reads that do not rely on clocks (Raft dissertation, 6.4).
 
-A read returns the commit index from the moment of its request, once a quorum has confirmed that this member was
-still the leader after that moment. Only a response to a heartbeat that was sent after the request proves this: an
-earlier response may have been in flight since before the leader was deposed (etcd-io/etcd#20418). Reads that
-arrive during a round of heartbeats wait for the next round, and share it.
+When a read is requested, the leader notes its commit index. It returns that index once a quorum has confirmed that
+it is still the leader.
+
+Only responses to heartbeats that were sent after the request count as confirmation. A response to an earlier
+heartbeat might have been sent before the leader was deposed (etcd-io/etcd#20418). Reads that arrive during a round
+of heartbeats therefore wait, and the next round confirms all of those reads together.
 """
 
 from __future__ import annotations
@@ -60,6 +62,6 @@ class PendingReads:
             self._out.reads.append(ReadAnswer(read.number, read.index))
 
     def refuse_all(self) -> None:
-        """Refuse all reads, because another member may become the leader."""
+        """Refuse all waiting reads, because this member is giving up leadership."""
         while self.waiting:
             self._out.reads.append(ReadAnswer(self.waiting.popleft().number, None))

@@ -19,7 +19,7 @@ class Replication:
         self.progress: dict[MemberId, Progress] = {}
         self._witnesses: frozenset[MemberId] = frozenset()
         self.notice_at = math.inf
-        """When to send a `CommitNotice` to the followers that no append has brought the new commit index to."""
+        """When to send a `CommitNotice` to each follower that has not been sent the new commit index by then."""
         assert state.log.membership is not None
         self.set_membership(state.log.membership)
 
@@ -64,7 +64,8 @@ class Replication:
     def _on_rejection(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
         log = self._state.log
         if progress.has_snapshot(message.hint_index, message.hint_term):
-            # The follower has the snapshot, but the leader has compacted more of its log since sending it.
+            # The follower has installed the snapshot but still rejects the probe, because the leader has since
+            # compacted more of its log.
             progress.end_snapshot(log.last_index)
             return
         if progress.should_have_snapshot:
@@ -80,13 +81,14 @@ class Replication:
                 return
         needs_snapshot = hint_index < log.base_index or found_term > message.hint_term
         if found_index >= message.index and not needs_snapshot:
-            # The follower's response suggests no earlier index to try, so leave the next probe to the timer.
+            # The response points to no earlier index to try. Do not probe again until the retransmission timer
+            # fires.
             return
         if progress.record_rejection(message.index, LogIndex(found_index + 1)) and needs_snapshot:
             self._begin_snapshot(sender, progress, now)
 
     def _fill_gap(self, member: MemberId, progress: Progress, after: LogIndex, end: LogIndex, now: float) -> None:
-        """Retransmit early, because the follower has buffered an append but lacks the entries before it."""
+        """Retransmit missing entries before their timeout, because a later append has already arrived."""
         log = self._state.log
         upto = progress.fast_retransmit(after, end, now) if after >= log.base_index else None
         if upto is not None:
@@ -119,11 +121,12 @@ class Replication:
     def advance_commit(self, now: float) -> None:
         """Commit the entries that a quorum has stored.
 
-        Replicas are counted only for entries of the current term (Raft, figure 8).
+        Only an entry of the current term is committed by counting its replicas. Earlier entries are committed
+        along with it (Raft, figure 8).
 
-        Nothing is committed while the application is blocking its thread. Otherwise the other members would apply
-        the entries and reply to requests, and the server function would then continue with a state that is older
-        than those replies.
+        Nothing is committed while the application is blocking its thread, because this member cannot apply entries
+        during that time. The other members would apply them and reply to requests. The server function would then
+        resume with a state that is older than those replies.
         """
         state, membership = self._state, self._state.log.membership
         if state.is_application_busy:
@@ -164,7 +167,7 @@ class Replication:
                     )
 
     def is_idle(self) -> bool:
-        """Return True only if `flush` would send nothing."""
+        """Return True if it is certain that `flush` would send nothing."""
         last_index = self._state.log.last_index
         for progress in self.progress.values():
             if progress.next_index <= last_index or progress.sending is PROBE:

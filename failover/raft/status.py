@@ -29,7 +29,11 @@ class QuorumLoss:
 
 
 class CoreView(NamedTuple):
-    """The current role, leader and membership. These rarely change, so the driver checks for changes cheaply."""
+    """The current role, leader and membership.
+
+    These values rarely change. They are grouped so that the core's caller can detect a change with one cheap
+    comparison.
+    """
 
     role: Role
     term: Term
@@ -43,7 +47,10 @@ class CoreView(NamedTuple):
     crashed_term: Term
     """The latest term whose leader is known to have crashed."""
     released_term: Term
-    """The latest term whose leader is known to have stopped, which ended this member's promise not to vote."""
+    """The latest term whose leader is known to have stopped.
+
+    This member's promises not to vote from that term or earlier are canceled.
+    """
 
     @property
     def host(self) -> MemberId | None:
@@ -58,7 +65,10 @@ class CoreView(NamedTuple):
 
     @property
     def members(self) -> frozenset[MemberId]:
-        """Every member of `memberships`, which includes a departing member while its vote may be needed."""
+        """All members of the current membership, and of the previous one if that may still be in force.
+
+        A departing member is therefore included for as long as its vote may be needed.
+        """
         return frozenset().union(*(each.members for each in self.memberships))
 
 

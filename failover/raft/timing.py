@@ -63,13 +63,16 @@ class Timing:
     heartbeat_s: float = _HEARTBEAT_S
     """The interval between the host's heartbeats.
 
-    If not set, it is shortened automatically to suit a shorter `promise_s`, but never below 0.02 s.
+    If you set a shorter `promise_s` and leave this field at its default, the interval shrinks to match. It never
+    shrinks below 0.02 s.
     """
     promise_s: float = _PROMISE_S
-    """The election timeout: how long voters wait for an unresponsive host before replacing it, excluding latency.
+    """The election timeout: how long the voters wait for an unresponsive host before they replace it.
 
-    With each heartbeat, a voter promises not to vote for this long. The host survives any stall shorter than
-    `lease_s - heartbeat_s`, which is 0.54 s by default. If not set, the value is capped at `promise_max_s`.
+    With each heartbeat, a voter promises not to vote for this long, plus an allowance for network latency. The
+    host survives any stall shorter than `lease_s - heartbeat_s`, which is 0.54 s by default.
+
+    If you leave this field at its default, it is capped at `promise_max_s`.
     """
     promise_max_s: float = 1.5
     """The upper limit on the election timeout, which grows with latency and after network stalls.
@@ -90,9 +93,10 @@ class Timing:
     notice_s: float = 0.002
     """How long the leader waits to piggyback a new commit index on log entries before sending it separately."""
     write_stall_s: float = 0.250
-    """A disk write that takes longer than this counts as stalled, and the member does not campaign meanwhile.
+    """How long a disk write may take before the disk counts as stalled.
 
-    A leader with a stalled disk transfers leadership, but only once the write has taken at least two seconds.
+    A member does not campaign while its disk is stalled. A leader with a stalled disk transfers leadership, but
+    not before the write has taken at least two seconds.
     """
     hand_over_s: float = 1.0
     """How long a leadership transfer waits for its target to catch up before it is aborted."""
@@ -116,16 +120,21 @@ class Timing:
     kept_bytes: int = 64 * 1024 * 1024
     """The maximum size of the log entries retained after compaction, in memory and on disk.
 
-    A follower that installs a snapshot also needs the entries appended while the snapshot was being sent. If this
-    limit were only a few times `snapshot_bytes`, such a follower would never catch up under load.
+    Keep this limit many times larger than `snapshot_bytes`. After a follower has installed a snapshot, it needs
+    the entries that were appended during the transfer. If a busy leader has already deleted those entries, the
+    follower needs another snapshot and may never catch up.
     """
     voter_grace_s: float = 2.0
     """How long a voter may be unresponsive before a learner replaces it, if that improves fault tolerance."""
     voters_kept: int = 1
-    """The minimum number of voters that remain when the members of a cluster of three or more close one by one.
+    """The minimum number of voters that remain when members close one by one.
 
-    With 1, the last member can continue alone, but the cluster cannot restart without that member. With 3, any two
-    of the last three members can restart the cluster, but a single member cannot continue alone.
+    This applies to clusters of three or more members.
+
+    - With `voters_kept=1`, the last member can keep running alone. However, the cluster cannot restart without
+      that member.
+    - With `voters_kept=3`, any two of the last three members can restart the cluster. However, one member cannot
+      keep running alone.
     """
     swap_margin: int = 48
     """How much higher than a voter's fitness score (1 to 255) a learner's must be to replace that voter.
@@ -145,17 +154,18 @@ class Timing:
     The default is long enough to ignore a burst of congestion.
     """
     fitter_rest_s: float = 30.0
-    """The cooldown before a host may transfer leadership to a fitter voter.
+    """How long a host must wait before it may transfer leadership to a fitter voter.
 
-    It is counted from the host's election or from its last such attempt. Each attempt doubles that member's
-    cooldown.
+    The wait starts when the host is elected, and starts again after each attempted transfer. Each attempt doubles
+    the wait for that member.
     """
 
     @property
     def lease_s(self) -> float:
-        """How long one answered heartbeat lets the host keep running, when voters promise `promise_s`.
+        """The length of the host's lease: how long the host may keep running after an answered heartbeat.
 
-        This is a minimum, because the host requests longer promises on slow or stalling networks.
+        The value is derived from `promise_s`. It is a minimum, because the host requests longer election timeouts
+        on networks that are slow or that stall.
         """
         return self.promise_s * LEASE_FRACTION - self.margin_s
 
