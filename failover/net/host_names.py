@@ -46,7 +46,10 @@ def parse(text: str) -> Address | HostName:
 
 
 def _is_host(host: str) -> bool:
-    """Return whether `host` is meant as a DNS name, which unlike an IPv4 address does not end in a number."""
+    """Return whether `host` looks like a DNS name rather than an IPv4 address.
+
+    The last label of an IPv4 address is a number, and the last label of a DNS name is not.
+    """
     return bool(host) and not host.rstrip(".").rpartition(".")[2].isdigit()
 
 
@@ -71,7 +74,10 @@ def parse_claimed(text: str) -> Address | HostName | None:
 
 
 def is_usable_ip(ip: str, *, allow_loopback: bool) -> bool:
-    """Return whether it is safe to send datagrams to an IP address that a DNS lookup returned."""
+    """Return whether datagrams may be sent to `ip`, which came from an untrusted DNS lookup.
+
+    Multicast, unspecified, reserved and link-local addresses are always rejected.
+    """
     try:
         address = ipaddress.ip_address(ip)
     except ValueError:

@@ -1,7 +1,9 @@
-"""Named models of one computer's network link, shared by `FaultSettings` and the simulator.
+"""Named profiles that model the delay, loss and stalls of one computer's network link.
 
-This module holds only the figures; `diagnostics.faulty_link.AccessLink` applies them to datagrams. The sources,
-and which values are our own choices, are listed in docs/how-to/test-your-failover.md.
+Both `FaultSettings` and the simulator use these profiles. This module only defines their parameters, and
+`diagnostics.faulty_link.AccessLink` applies them to datagrams.
+
+docs/how-to/test-your-failover.md cites the sources of the values, and marks the values that we chose ourselves.
 """
 
 from __future__ import annotations
@@ -24,9 +26,9 @@ class Episodes:
     """The range from which the duration of each disturbance is drawn uniformly, in seconds."""
     is_periodic: bool = False
     burst: int = 1
-    """How many disturbances occur in a row, `gap_s` apart.
+    """How many disturbances occur in a row, `gap_s` seconds apart.
 
-    For example, a Wi-Fi scan stalls once per radio channel.
+    For example, a Wi-Fi scan stalls the link once for each radio channel that it scans.
     """
     gap_s: float = 0.0
 
@@ -48,7 +50,7 @@ class LinkProfile:
     It holds the datagrams of both directions during a stall, and then releases them in order.
     """
     congestion: tuple[Episodes, ...] = ()
-    """When the link is congested. Datagrams keep flowing then, but each is delayed by an extra `queue_delay_s`."""
+    """The periods of congestion, during which each datagram is delayed by an extra `queue_delay_s`."""
     queue_delay_s: float = 0.0
 
 

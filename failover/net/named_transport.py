@@ -1,4 +1,6 @@
-"""Adapts a game's own network (a store's relay service, WebRTC, TCP) to replace UDP. Traffic remains encrypted.
+"""Lets a cluster use a game's own network instead of UDP.
+
+Examples are Steam's relay service, WebRTC and TCP. The library still encrypts all traffic.
 
 Such networks identify players by opaque names, such as Steam IDs or UUIDs. This module encodes each name as an
 address in the private IPv6 range fd00::/8. Names can then be used wherever addresses are, including in tickets,
@@ -27,17 +29,19 @@ When the queue is full, the oldest are dropped. That is safe because senders ret
 """
 _PREFIX = 0xFD
 _SHORT, _FULL = 0xF000, 0xE000
-"""The base port numbers for addresses that encode a player's name.
+"""The base port numbers of the addresses that encode players' names.
 
-The IP address holds only 15 bytes of the name. For a name of up to 15 bytes, the port is `_SHORT` plus the name's
-length. For a 16-byte name, it is `_FULL` plus the last byte.
+The IP address has room for only 15 bytes of a name, so the port carries the remaining information:
+
+- For a name of up to 15 bytes, the port is `_SHORT` plus the length of the name.
+- For a name of 16 bytes, the port is `_FULL` plus the last byte of the name.
 """
 
 
 def address_of(name: bytes) -> Address:
     """Encode a player's name as an IPv6 address and port. The result is the same on every computer."""
-    # Reverse the bytes, so that different names fall into different /64 prefixes. Numeric IDs differ only at the
-    # end, and rate limits treat a whole IPv6 /64 as one source.
+    # Rate limits treat all addresses in one IPv6 /64 prefix as a single source. Numeric names often differ only in
+    # their last bytes, so reverse the name to give each player a different prefix.
     raw = name[:15][::-1].ljust(15, b"\0")
     port = _SHORT + len(name) if len(name) <= 15 else _FULL + name[15]
     return Address(str(ipaddress.ip_address(bytes([_PREFIX]) + raw)), port)
@@ -144,7 +148,9 @@ class NamedTransport:
 
     async def wait_readable(self) -> None:
         """Wait until a datagram has arrived. Raises `trio.ClosedResourceError` if the transport is closed."""
-        self._token = trio.lowlevel.current_trio_token()  # set first, so that no arrival is missed
+        # Set the token before checking the queue. Otherwise, a datagram that arrives in between would not wake
+        # this task.
+        self._token = trio.lowlevel.current_trio_token()
         self._arrived = trio.Event()
         try:
             if self._queue:

@@ -16,9 +16,10 @@ A member can still reconnect if it missed fewer than this many key rotations whi
 
 @immutable
 class Secrets:
-    """One version of the cluster's shared keys, which are rotated when a member leaves.
+    """One version of the cluster's shared keys.
 
-    Instances are stored in the Raft log and in the storage's metadata records.
+    The cluster creates a new version when a member leaves. Versions are stored both in the Raft log and in each
+    member's storage metadata.
     """
 
     version: Annotated[int, Range(0, 2**32 - 1)]

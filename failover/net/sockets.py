@@ -1,9 +1,11 @@
 """The `Transport` protocol, and its implementation with a UDP socket.
 
-The main loop reads from a `Transport`, which is UDP, a game's own network (`named_transport`) or a simulation.
-Network errors are counted rather than raised, because Raft tolerates lost datagrams. They include full buffers,
-unreachable networks, firewall rejections, and errors that Windows reports on a later receive (10054, 10052,
-10040).
+The main loop exchanges datagrams through a `Transport`. The transport can be a UDP socket, a game's own network
+(see `named_transport`) or a simulated network.
+
+Network errors are counted rather than raised, because Raft tolerates lost datagrams. Examples of such errors are
+full buffers, unreachable networks and firewall rejections. The same applies to the errors that Windows reports on
+a later receive call (codes 10054, 10052 and 10040).
 """
 
 from __future__ import annotations
@@ -39,7 +41,10 @@ It exceeds the largest valid datagram, so that an oversized one is detected rath
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 _LINUX_IP_MTU_DISCOVER, _LINUX_IP_PMTUDISC_PROBE = 10, 3
 _LINUX_IPV6_MTU_DISCOVER = 23
-"""These Linux options set "do not fragment" and ignore the path MTU, so a forged ICMP "too big" has no effect."""
+"""The Linux socket options that set the "do not fragment" flag and ignore the discovered path MTU.
+
+Because the path MTU is ignored, a forged ICMP "packet too big" message has no effect.
+"""
 
 
 class Transport(Protocol):
@@ -151,10 +156,10 @@ class UdpTransport:
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
-        """The address that the socket is bound to.
+        """The local addresses at which the socket receives datagrams.
 
-        For a socket that is bound to all interfaces, these are the addresses of the active ones, with loopback
-        last.
+        Normally this is the one address that the socket is bound to. If the socket is bound to all interfaces, the
+        result has the addresses of all active interfaces, with loopback last.
         """
         if not ipaddress.ip_address(self.address.ip).is_unspecified:
             return (self.address,)
@@ -163,7 +168,8 @@ class UdpTransport:
             families.insert(0, socket.AF_INET)
         try:
             self._interfaces = interface_ips(families)
-        except (OSError, RuntimeError, psutil.Error) as error:  # a VPN is changing, or access is denied (Android)
+        # Listing the interfaces can fail while a VPN connects or disconnects, and Android may deny access.
+        except (OSError, RuntimeError, psutil.Error) as error:
             self.counters[f"socket: list of interfaces {type(error).__name__}"] += 1
         ips = self._interfaces or [*_routed_ips(families), *(_LOOPBACK[family] for family in families)]
         return tuple(Address(ip, self.address.port) for ip in ips)

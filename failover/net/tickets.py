@@ -69,16 +69,19 @@ class Ticket:
     Each has 1 to 4 addresses and host names in total.
     """
     entry_key: bytes
-    """A 32-byte key, shared by the whole cluster, that a handshake needs in order to get any reply from a member.
+    """A 32-byte key that the whole cluster shares. Members ignore handshakes that are made without it.
 
-    This key alone does not allow joining, which also takes the invite's secret.
+    This key alone is not enough to join. A joiner also needs `invite_secret`.
     """
     invite_id: bytes
     """The 16-byte ID of the invite."""
     invite_secret: bytes
     """The invite's 32-byte secret, which is the pre-shared key of the joiner's handshake."""
     expires_at: int
-    """The expiry time in Unix seconds, which the members enforce, or 0 if the ticket never expires."""
+    """When the ticket expires, in Unix seconds, or 0 if it never expires.
+
+    The cluster's members enforce the expiry, not the joiner.
+    """
     version: int = FORMAT
 
     def __post_init__(self) -> None:
@@ -180,7 +183,8 @@ def _checksum(data: bytes) -> bytes:
 def _unpack_untrusted(raw: bytes, is_exact: bool) -> Ticket:
     """Decode the binary form of a ticket.
 
-    Raises BadTicket if there is a specific explanation for the user, and MalformedBytes for any other error.
+    Raises BadTicket if the ticket is cut off, mistyped or from another version of the library. Raises
+    MalformedBytes if it is invalid in any other way.
     """
     if len(raw) < 3 or len(raw) < int.from_bytes(raw[1:3], "little"):
         raise BadTicket("this ticket is cut off; copy the whole ticket again")

@@ -1,13 +1,16 @@
-"""Builds and verifies the announcements with which members advertise their addresses on the LAN. Sans-IO.
+"""Builds and verifies the announcements with which members advertise their addresses on the LAN.
 
-Announcements let two members find each other after both have changed addresses while disconnected. An announcement
-does not name its cluster, member or game, so it means nothing without one of the cluster's entry keys. Its MAC
-covers a random value, the addresses and the member's ID, so a receiver with the key identifies the member by
-trying each ID.
+Announcements let two disconnected members find each other after both have changed addresses. This module does no
+I/O.
 
-Every ticket contains the entry key, so an announcement proves only that its sender once had a ticket. Its
-addresses are merely candidates for a handshake. Only addresses that are not routable on the internet are accepted,
-so a forged announcement cannot direct traffic at a remote victim.
+An announcement does not name its cluster, member or game. Instead, it carries a MAC of a random value, the
+addresses and the member's ID. The MAC's key is the *entry key*, a secret that the whole cluster shares. To find
+out which member sent an announcement, a receiver computes the MAC for each member ID until one matches. Without
+the entry key, that is impossible.
+
+Every ticket also contains the entry key, so a valid MAC proves only that the sender once had a ticket. The
+announced addresses are therefore used only to attempt a handshake. Addresses that are routable on the internet are
+rejected, so a forged announcement cannot direct traffic at a remote victim.
 """
 
 from __future__ import annotations
@@ -28,18 +31,21 @@ MAC_SIZE = 16
 ADDRESSES_MAX = 4
 ANNOUNCEMENT_SIZE_MAX = 1 + RANDOM_SIZE + 1 + ADDRESSES_MAX * 19 + MAC_SIZE
 MEMBERS_MAX = 64
-"""The most member IDs that are tried to find which member an announcement's MAC belongs to.
+"""The maximum number of member IDs to try when identifying the sender of an announcement.
 
-Each ID is tried with up to 4 versions of the MAC key, and each try takes about 1 microsecond.
+The MAC is computed for each ID with up to 4 versions of the key. Each MAC takes about 1 microsecond.
 """
 RATE, BURST = 10.0, 40.0
 """The rate limit on verifying announcements: how many per second, and how many in a burst."""
 SEEN_MAX = 256
-"""How many unrecognized announcements are cached, so that their repeats are not verified again."""
+"""How many announcements from unknown senders are remembered.
+
+If a remembered announcement arrives again, it is dropped without another MAC check.
+"""
 FOUND_MAX = 2
 """How many announcements are kept per member.
 
-Keeping two means that one forgery cannot displace the genuine one.
+With room for two, a single forged announcement cannot displace the member's genuine announcement.
 """
 
 EntryKeys = Sequence[bytes]
@@ -51,10 +57,10 @@ def _mac(entry_key: bytes, random: bytes, addresses: bytes, member: MemberId) ->
 
 
 def announcement(entry_key: bytes, member: MemberId, addresses: Sequence[Address], random: bytes) -> bytes:
-    """Build a member's announcement of its addresses.
+    """Build the announcement that advertises a member's addresses.
 
-    `entry_key` is the secret, shared by members and ticket holders, that authenticates the announcement. Pass its
-    newest version.
+    The announcement is authenticated with `entry_key`, a secret that members and ticket holders share. Pass the
+    newest version of that key.
     """
     assert len(random) == RANDOM_SIZE
     packed = pack_list(tuple(addresses[:ADDRESSES_MAX]))
@@ -90,7 +96,7 @@ class AnnouncementListener:
 
     Args:
         me: This member's ID, used to ignore its own announcements.
-        entry_keys: Returns the valid entry keys, newest first.
+        entry_keys: Returns the current versions of the shared key that authenticates announcements, newest first.
         members: Returns the IDs of the other members.
         allow_loopback: Whether to accept loopback addresses, for members on the same computer.
     """
@@ -109,7 +115,10 @@ class AnnouncementListener:
         self._members = members
         self._allow_loopback = allow_loopback
         self._found: dict[MemberId, dict[tuple[Address, ...], None]] = {}
-        """The announced address lists of each member, as an ordered set with the newest last."""
+        """The address lists that each member has announced, oldest first.
+
+        The inner dict serves as an ordered set.
+        """
         self._seen: dict[bytes, None] = {}
         self._seen_with: tuple[object, ...] = ()
         self._bucket: TokenBucket | None = None
@@ -129,7 +138,8 @@ class AnnouncementListener:
         random, packed, addresses, mac = _split_untrusted(data)
         entry_keys, members = tuple(self._entry_keys()), sorted(self._members())[:MEMBERS_MAX]
         if (entry_keys, members) != self._seen_with:
-            self._seen.clear()  # an unrecognized announcement may now match a new key or member
+            # The keys or members have changed, so an announcement that was rejected earlier may now be valid.
+            self._seen.clear()
             self._seen_with = entry_keys, members
         if data in self._seen:
             raise MalformedBytes("nobody we know, again")

@@ -1,8 +1,13 @@
-"""The UDP sockets for short codes, which reach only the LAN and are open only while a code is in use.
+"""The UDP sockets of the short code protocol.
+
+The sockets reach only the LAN, and are open only while a code is in use.
 
 A client sends discovery queries to a multicast group and to the broadcast address of each network. A server
-listens for them on a fixed port, which several processes may share, and replies from a port of its own. All
-datagrams have a TTL of 1, so routers do not forward them, and a remote sender never receives a reply.
+listens for these queries on a fixed port, which several processes may share. The server replies from a second port
+that it does not share.
+
+All datagrams have a TTL of 1, so routers do not forward them. A sender outside the LAN therefore never receives a
+reply.
 """
 
 from __future__ import annotations
@@ -132,7 +137,7 @@ class UdpLanSockets:
         """Wait until any of the sockets is readable."""
         async with trio.open_nursery() as nursery:
 
-            @trio.lowlevel.enable_ki_protection  # see `node.runtime.trio_tools`
+            @trio.lowlevel.enable_ki_protection  # so that Ctrl+C is raised in the main task, not here
             async def wait(each: socket.socket) -> None:
                 await trio.lowlevel.wait_readable(each)
                 nursery.cancel_scope.cancel()

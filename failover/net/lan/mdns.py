@@ -116,11 +116,11 @@ class ZeroconfMdns:
             record = self._serve(zeroconf, record)
 
     def _serve(self, library: Any, record: TxtRecord) -> TxtRecord | None:
-        """Run zeroconf until the record or the network interfaces change, and return the next record to publish.
+        """Run zeroconf until it needs a restart, and return the next record to publish.
 
-        zeroconf joins only the networks that exist when it starts, so it is restarted when they change. It is also
-        restarted for each new record, since a record contains the member's addresses and changes with the
-        networks.
+        A restart is needed when the network interfaces change, because zeroconf joins only the networks that exist
+        when it starts. A new record also causes a restart. The record lists the member's addresses, so it usually
+        changes together with the interfaces.
         """
         networks = _networks()
         try:
@@ -198,7 +198,8 @@ def _networks() -> Networks:
     """Return the IPv4 addresses of the active interfaces, or an empty set if they cannot be listed."""
     try:
         return frozenset(interface_ips([socket.AF_INET]))
-    except Exception:  # a VPN is connecting or disconnecting, or the OS denies access (Android)
+    # Listing the interfaces can fail while a VPN connects or disconnects, and Android may deny access.
+    except Exception:
         return frozenset()
 
 

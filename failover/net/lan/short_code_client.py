@@ -32,7 +32,7 @@ from failover.net.lan.short_code_exchange import (
 SEARCH_TIMEOUT_S = 12.0
 """How long the client tries to exchange a code for a ticket, in seconds.
 
-This is long enough for the server to pause after one or two wrong guesses by other clients.
+A server pauses for 5 seconds after a wrong guess by any client. This timeout outlasts two such pauses.
 """
 QUERY_SCHEDULE_S = (0.0, 0.2, 0.5, 1.0, 2.0, 4.0, 7.0)
 """When discovery queries are sent, in seconds from the start of the search.
@@ -115,7 +115,7 @@ class CodeClient:
             kind, nonce, body = split_untrusted(data)
             trial = self._trials.get(source)
             if kind == HERE and nonce == self._nonce:
-                if trial is None:  # a server may answer several queries
+                if trial is None:  # ignore repeated HERE replies from the same server
                     self._on_here(body, source, now)
             elif trial is None or nonce != trial.nonce:
                 raise MalformedBytes("not for this seeker")

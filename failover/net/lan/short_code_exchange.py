@@ -4,21 +4,26 @@ The *server* is the member that issued the code, and the *client* is the joiner 
 
     client                       server
        | --- SEEK ----------------> |   broadcast to the LAN
-       | <-- HERE cookie ---------- |   from each server with an open code; it keeps no state yet
+       | <-- HERE cookie ---------- |   from each server that offers a code; the server keeps no state yet
        | --- OPEN cookie, X* -----> |   unicast, with a new nonce that other servers do not know
-       | <-- ANSWER Y* ------------ |
+       | <-- ANSWER Y* ------------ |   X* and Y* are the SPAKE2 messages, which yield a shared key
        | --- CONFIRM mac ---------> |   proves that the client has the code
        | <-- TICKET --------------- |   encrypted with the shared key
 
-With a PAKE, an eavesdropper learns nothing that allows offline guessing, and each exchange tests only one guess.
-Online guessing is limited on both sides. A server allows one wrong CONFIRM per 5 seconds from all sources
-together, and does not reply to it. A client opens at most 8 exchanges, because a fake server can test one guess in
-each. No reply is larger than its request (anti-amplification), and the sockets reach only the LAN (`lan_sockets`).
+With a PAKE, an eavesdropper cannot test guesses of the code offline. An active attacker can test only one guess
+per exchange, and both sides limit the number of exchanges:
 
-A server whose code is listed answers a broadcast LIST with a LISTED that contains the code and a title. Other
-servers ignore LIST.
+- A server does not reply to a wrong CONFIRM, and checks no other client's code for the next 5 seconds.
+- A client opens at most 8 exchanges, because a fake server could test one guess in each.
 
-Both sides are sans-IO, and send through `transmit`. docs/explanation/short-codes.md explains the design.
+No reply is larger than its request, so a server cannot be used to amplify a flood. The sockets reach only the LAN
+(see `lan_sockets`).
+
+A code can also be *listed*, which makes it public on the LAN. A client finds listed codes by broadcasting LIST.
+Each server with a listed code replies with LISTED, which contains the code and a title. Other servers ignore LIST.
+
+Neither side does any I/O: both send through a `transmit` callback. docs/explanation/short-codes.md explains the
+design.
 """
 
 from __future__ import annotations
@@ -59,9 +64,9 @@ _CONTENT = {
     LIST: 0,
     LISTED: _CODE_SIZE + 1 + TITLE_SIZE_MAX,
 }
-"""The size of each kind of datagram's body, which follows the nonce, without the zero padding.
+"""The size of the body for each kind of datagram, in bytes.
 
-TICKET is not listed, because its body fills the datagram.
+The body is the part between the nonce and the zero padding. TICKET has no entry, because it has no padding.
 """
 INFINITE = float("inf")
 
@@ -116,7 +121,8 @@ def split_listing_untrusted(body: bytes) -> tuple[str, str]:
 def confirmation(key: bytes, nonce: bytes) -> bytes:
     """Compute the MAC with which the client proves that it derived the same key as the server.
 
-    The server needs no such MAC, because it proves the same by encrypting the ticket with the key.
+    The server sends no such MAC. It encrypts the ticket with the key, which proves that the server has the key
+    too.
     """
     return blake2s(b"failover code confirm" + nonce, key=key).digest()
 
@@ -124,7 +130,7 @@ def confirmation(key: bytes, nonce: bytes) -> bytes:
 def seal(key: bytes, nonce: bytes, text: str) -> bytes:
     """Pad a ticket to a fixed size and encrypt it.
 
-    The key is used only once, so an all-zero AEAD nonce is safe.
+    Each derived key encrypts only one ticket, so it is safe to give the cipher an all-zero nonce.
     """
     raw = text.encode()
     assert len(raw) <= TICKET_TEXT_MAX
@@ -147,9 +153,12 @@ def _ticket_key(key: bytes, nonce: bytes) -> bytes:
 
 
 def finish_untrusted(side: SPAKE2_A | SPAKE2_B, letter: bytes, element: bytes) -> bytes:
-    """Finish SPAKE2 and return the key, which matches the other side's only if both used the same code.
+    """Finish the SPAKE2 exchange, and return the derived key.
 
-    Raises MalformedBytes if `element` is not a valid group element, or is a reflection of our own.
+    Both sides derive the same key only if they used the same code.
+
+    Raises MalformedBytes if `element`, the other side's SPAKE2 message, is invalid or is a copy of this side's own
+    message.
     """
     from spake2 import SPAKEError  # noqa: PLC0415
     from spake2.ed25519_basic import NotOnCurve  # noqa: PLC0415

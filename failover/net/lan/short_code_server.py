@@ -1,7 +1,10 @@
-"""The server side of the short code protocol: answers discovery queries, checks codes and sends the ticket.
+"""The server side of the short code protocol.
 
-If the code is listed, the server also reveals the code and a title to any client that asks. This module is
-sans-IO.
+The server answers discovery queries, checks each client's code, and sends the ticket if the code is right. It does
+no I/O itself.
+
+A code can be *listed*, so that the game appears in lists of open games. The server then reveals the code and the
+game's title to any client that asks.
 """
 
 from __future__ import annotations
@@ -39,9 +42,9 @@ from failover.net.lan.short_code_exchange import (
 from failover.net.rate_limit import TokenBucket
 
 GUESS_INTERVAL_S = 5.0
-"""How long the server pauses after a wrong code, in seconds.
+"""How long the server stops checking codes after a wrong guess, in seconds.
 
-An attacker can thus try only 120 of the 2^40 possible codes in ten minutes.
+In ten minutes, an attacker can therefore try only 120 of the 2^40 possible codes.
 """
 EXCHANGES_MAX = 8
 EXCHANGES_PER_SOURCE_MAX = 2
@@ -52,7 +55,7 @@ HERE_RATE, HERE_BURST = 50.0, 50.0
 LISTED_RATE, LISTED_BURST = 50.0, 50.0
 """The rate limit on replies to LIST queries, which ask for the open games.
 
-It is separate from the other limits, so that game menus that poll for games cannot lock out a joiner with a code.
+Game menus send these queries repeatedly. With a shared limit, they could lock out a player who has typed a code.
 """
 OPEN_RATE, OPEN_BURST = 4.0, 8.0
 """The rate limit on new key exchanges. Each costs the server about 3 ms of elliptic-curve arithmetic."""
@@ -71,10 +74,13 @@ class _Exchange:
     confirmation: bytes | None = None
     """The MAC with which the client proves that it knows the code, or None until the MAC has arrived.
 
-    Verifying it is delayed while the server is pausing after a wrong guess.
+    After a wrong guess by any client, the server waits before it verifies the next MAC.
     """
     sealed: bytes | None = None
-    """The TICKET datagram, set once the code is verified. It is retransmitted for each duplicate CONFIRM."""
+    """The TICKET datagram for this client, or None until the client's code has been verified.
+
+    The server sends the datagram again whenever the client repeats its CONFIRM.
+    """
 
 
 class CodeServer:
@@ -115,7 +121,7 @@ class CodeServer:
         self._cookie_key = entropy(32)
         self._exchanges: dict[bytes, _Exchange] = {}
         self._failures: Counter[str] = Counter()
-        """The number of wrong guesses and abandoned exchanges, by source IP address."""
+        """For each source IP address, how many of its exchanges ended in a wrong guess or were abandoned."""
         self._seek_limit: TokenBucket | None = None
         self._open_limit: TokenBucket | None = None
         self._list_limit: TokenBucket | None = None
@@ -261,7 +267,8 @@ class CodeServer:
     def over_at(self) -> float:
         """The time at which the server can be discarded.
 
-        By then the code is used up or expired, and no client can still need the ticket to be retransmitted.
+        The code must be used up or expired by then. The server also stays until its successful exchanges have
+        expired, in case it has to retransmit a lost ticket.
         """
         sealed = (each.began + EXCHANGE_S for each in self._exchanges.values() if each.sealed is not None)
         last = max(sealed, default=-INFINITE)

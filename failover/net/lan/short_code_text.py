@@ -1,8 +1,12 @@
-"""Short codes such as `K7QF-3MDA`, which one player reads aloud and another types to fetch a ticket over the LAN.
+"""Generates and parses short codes, such as `K7QF-3MDA`.
 
-A code is 40 random bits, written as eight characters of Crockford's base32. That alphabet omits I, L, O and U, and
-the parser accepts I and L for 1, and O for 0. Any computer can brute-force 40 bits, so nothing that allows offline
-guessing is ever sent (see `short_code_exchange`). Like a ticket, a code must never be logged.
+One player reads a code aloud, and another player types it to fetch a ticket over the LAN.
+
+A code is 40 random bits, written as eight characters of Crockford's base32. That alphabet omits I, L, O and U. The
+parser reads I and L as 1, and O as 0.
+
+Any computer could try all 2^40 codes offline, so the protocol sends nothing that a guess could be tested against
+(see `short_code_exchange`). Like a ticket, a code must never be logged.
 """
 
 from __future__ import annotations
