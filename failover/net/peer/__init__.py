@@ -1,25 +1,29 @@
 """The connection to one other member: handshakes, path selection, NAT traversal and relaying.
 
 A connection has two independent parts. A *channel* holds the keys from one handshake (see `crypto.handshake`). A
-*path* is a route to the peer: a direct address, or another member that acts as a relay. DATA datagrams identify
-their channel by a receiver index rather than by their source address, so a channel survives a change of path.
+*path* is a route to the peer, either to one of its addresses or through another member that acts as a relay. Each
+DATA datagram carries the number of its channel, called the *receiver index*. The source address plays no part in
+finding the channel, so a channel survives a change of path.
 
 Members behind NATs connect as follows. The members themselves do the jobs of STUN and TURN servers.
 
-1. Address discovery. Every RESPONSE and PONG reports the source address of the request, which tells a member its
-   public address. The member advertises that address and its local ones as *candidates*, in its initiations and in
-   ADDRESSES frames.
-2. First contact. The initiator sends to the peer's candidates and, from the first retry on, also through up to two
-   members that it reaches directly. Relayed traffic stays encrypted end to end.
-3. Hole punching. While the active path is relayed, both sides send several rounds of PINGs to each other's
-   candidates. An outgoing PING opens a mapping in the sender's NAT, which lets the other side's next PING in. If
-   that fails, the relay stays in use, and the search is repeated about every 30 seconds.
-4. Path validation. A path is validated when a PING to an address is answered from that address. Until then, the
-   anti-amplification limit of QUIC applies to data: at most three times the bytes received from there.
-5. Path selection. A validated direct path replaces a relayed one. Otherwise, the active path changes only if it is
-   silent or unvalidated, or if another path has clearly less than half its round-trip time (RTT).
-6. Maintenance. Keepalive PINGs hold the NAT mappings open. When a reply is overdue, critical datagrams are
-   duplicated over a second path and a new search starts. Longer silence starts a new handshake.
+1. Address discovery. Every RESPONSE and PONG reports the address that the request came from. The requesting member
+   thus learns its own public address. Its public and local addresses are its *candidates*, which it advertises in
+   handshake initiations and in ADDRESSES frames.
+2. First contact. The initiator sends its handshake to the peer's candidates. It also sends each retry through up
+   to two relays, which are members that it reaches directly. Relayed traffic stays encrypted end to end.
+3. Hole punching. While a relay is in use, both sides send several rounds of PINGs to each other's candidates. An
+   outgoing PING opens a mapping in the sender's NAT, which lets the other side's next PING in. If no PING gets
+   through, the relay stays in use, and hole punching is retried about every 30 seconds.
+4. Path validation. A path is validated when a PING to an address is answered from that same address. Until then, a
+   member sends at most three times as much data to the address as it has received from there. This is QUIC's
+   anti-amplification limit.
+5. Path selection. The path in use is the *active* path. A validated direct path always replaces a relayed one. The
+   active path is also replaced if nothing arrives on it, if it is not validated, or if another path is more than
+   twice as fast.
+6. Maintenance. Keepalive PINGs hold the NAT mappings open. When a reply is overdue, *critical* datagrams, such as
+   Raft messages, are also sent over a second path, and all candidates are probed again. If the peer still does not
+   reply, a new handshake starts.
 
 Each module imports only modules that are listed below it.
 

@@ -1,8 +1,12 @@
-"""The encrypted channels to one peer: which one sends, which ones still receive, and when each expires.
+"""Tracks the encrypted channels to one peer, chooses the one to send on, and expires old ones.
 
-Both ends choose the sending channel by the same rule (`prefer`), so simultaneous handshakes are harmless. A
-channel that the peer initiated is provisional until the first valid DATA arrives on it. An attacker who replays an
-initiation, or who has stolen our static key (key compromise impersonation), cannot get past that stage.
+If both sides start a handshake at once, there are two channels. That is harmless, because both sides choose
+between them by the same rule (see `prefer`).
+
+A channel from a handshake that the peer started is *provisional* (unconfirmed) until a valid DATA datagram arrives
+on it. An attacker can create a provisional channel by replaying an initiation, or by impersonating the peer with
+this member's stolen private key. In neither case can the attacker encrypt valid DATA, so the channel is never
+confirmed.
 """
 
 from __future__ import annotations
@@ -19,9 +23,10 @@ from failover.net.peer.traffic import Traffic, loss
 
 CHANNELS_MAX = 4
 PROVISIONAL_MAX = 4
-"""The most channels per peer whose handshake the peer has not confirmed yet.
+"""The maximum number of unconfirmed channels per peer.
 
-Each retry of a handshake creates such a channel, and this covers the retries during one slow round trip.
+Each handshake attempt by the peer creates one. On a slow path, the peer retries several times before the first
+response reaches it, and this limit leaves room for those retries.
 """
 RESPONDER_REKEYS_LATER_S = 20.0
 INFINITE = float("inf")
@@ -45,7 +50,11 @@ class Channels:
         self.provisional: list[Channel] = []
         self.sending: Channel | None = None
         self._ended = Traffic()
-        """The traffic totals of the channels that have expired, and the number of handshakes completed so far."""
+        """The traffic totals of the expired channels.
+
+        The `handshakes` field is an exception: it counts every completed handshake, including those of open
+        channels.
+        """
 
     def add_provisional(self, channel: Channel) -> None:
         """Add an unconfirmed channel from a handshake that the peer started, evicting the oldest if necessary."""
@@ -62,9 +71,9 @@ class Channels:
         channel.confirmed = True
 
     def adopt(self, channel: Channel, now: float) -> bool:
-        """Add a confirmed channel, and return whether it comes from a new process of the peer.
+        """Add a confirmed channel, and return whether the peer has restarted since its previous channels.
 
-        If it does, the channels of the peer's earlier processes are dropped.
+        If the peer has restarted, the channels from before the restart are dropped.
         """
         is_new_process = channel.peer_incarnation > max(
             (each.peer_incarnation for each in self.confirmed), default=0
@@ -75,9 +84,9 @@ class Channels:
             for each in [each for each in self.provisional if each.peer_incarnation < channel.peer_incarnation]:
                 self._drop_provisional(each)
         if not channel.initiated:
-            # Drop only the unconfirmed channels that are no newer than this one. If both sides started a handshake
-            # at once and each dropped the other's unconfirmed channel, each would send on a channel that the other
-            # has closed.
+            # Drop the channels left over from the peer's earlier handshake attempts. All other unconfirmed
+            # channels must stay. Suppose that both sides start a handshake at once, and each drops the channel
+            # that the other side initiated. Each side would then send on a channel that the other side has closed.
             for each in [each for each in self.provisional if each.created <= channel.created]:
                 self._drop_provisional(each)
         while len(self.confirmed) >= CHANNELS_MAX:
@@ -150,8 +159,8 @@ class Channels:
     def _ends_at(self, channel: Channel) -> float:
         """Return when a channel expires.
 
-        `expire` and `deadline` must use the same expression. `now - created >= age` can round differently, which
-        would leave a deadline in the past and keep the main loop spinning.
+        Both `expire` and `deadline` must use this method. An equivalent test such as `now - created >= age` can
+        round differently. The channel would then outlive its deadline, and the main loop would spin.
         """
         return min(channel.retire_at, channel.created + self._context.timings.channel_age_max_s)
 
@@ -171,7 +180,7 @@ class Channels:
         return total
 
     def loss(self) -> float | None:
-        """Return the recent packet loss from the peer, or None if there are too few samples."""
+        """Return the fraction of the peer's recent datagrams that were lost, or None without enough data."""
         return loss(self.confirmed)
 
     @property
@@ -200,10 +209,10 @@ class Channels:
 
 
 def prefer(first: Channel, second: Channel, *, own: MemberId, peer: MemberId, apart_s: float) -> Channel:
-    """Return which of two channels to send on, by a rule that gives the same result on both sides.
+    """Return which of two channels to send on. Both sides reach the same result.
 
-    The newer channel wins. If both sides started a handshake within `apart_s` of each other, the channel initiated
-    by the member with the smaller public key wins.
+    Normally the newer channel wins. The exception is when each side initiated one of the channels, at most
+    `apart_s` seconds apart. The winner is then the channel whose initiator has the smaller public key.
     """
     apart = abs(first.created - second.created) > apart_s
     if apart or first.initiated == second.initiated:

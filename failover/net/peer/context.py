@@ -31,7 +31,7 @@ DatagramHandler = Callable[[bytes, AnyAddress, float], None]
 
 
 class PeerRole(Enum):
-    """How a peer relates to this member, which determines the frames that are accepted from it."""
+    """A peer's relationship to this member. The role determines which frames the peer may send."""
 
     MEMBER = "member"
     JOINER = "guest"
@@ -41,12 +41,12 @@ class PeerRole(Enum):
     DEPARTED = "departed"
     """The peer has been removed from the cluster.
 
-    Only MESSAGE frames are accepted from it, which lets it find out that it was removed.
+    The peer may still exchange MESSAGE frames, so that it can learn of its removal. Its other frames are dropped.
     """
     FORMER = "former"
-    """The peer was a member before a forced recovery of the cluster, and has not rejoined since.
+    """The peer was left out when the cluster was forcibly recovered from a loss of quorum.
 
-    Only JOIN frames are accepted from it.
+    Until the peer has rejoined, only its JOIN frames are accepted.
     """
 
 
@@ -76,7 +76,10 @@ class NetContext:
     """Called when a peer reports a public address for this member that was not known before."""
     generation: Generation = NO_GENERATION
     log_key: Callable[[int, bytes], None] | None = None
-    """Writes a key to the key log. It is called with (receiver index, key) for each direction of a new channel."""
+    """A callback that writes one key to the key log, which is used to decrypt packet captures.
+
+    It is called twice for each new channel, once per direction, with the channel's receiver index and the key.
+    """
     copy_detector: CopyDetector = field(init=False)
     relayer: Relayer = field(init=False)
     observed: dict[MemberId, Address] = field(default_factory=dict)
@@ -91,9 +94,9 @@ class NetContext:
     provisional_count: int = 0
     attempt_number: int = 0
     deadline: float | None = None
-    """The earliest deadline of all peers, or None if it must be recomputed.
+    """The earliest time at which any peer's `tick` is due, or None if that time must be recomputed.
 
-    A `Peer` resets this to None when its own deadline changes or when it is closed.
+    A `Peer` sets this field to None whenever the peer is closed or its own deadline changes.
     """
     counters: Counter[str] = field(default_factory=Counter)
     unreliable: UnreliableRate = field(init=False)
@@ -106,11 +109,14 @@ class NetContext:
     snapshots_done: list[tuple[MemberId, bool]] = field(default_factory=list)
     restarted: list[MemberId] = field(default_factory=list)
     claimed: TokenBucket | None = None
-    """The rate limit, shared by all peers, on handshake initiations sent to unverified addresses."""
+    """Limits the total rate of handshake initiations to addresses that peers claim but have not proved."""
     responses: TokenBucket = field(default_factory=lambda: TokenBucket(RATE_ALL, BURST_ALL, 0.0))
     """The rate limit on decrypting RESPONSE datagrams, each of which costs several Diffie-Hellman operations."""
     rolled_back: set[MemberId] = field(default_factory=set)
-    """The peers that were found to run from a copy or an old backup of their storage. They must join again."""
+    """The peers that were started from a copy or an old backup of their storage.
+
+    Such a peer must join the cluster again.
+    """
 
     def __post_init__(self) -> None:
         self.unreliable = UnreliableRate(self.counters)

@@ -17,22 +17,25 @@ from failover.net.peer.paths import Paths
 from failover.net.rate_limit import TokenBucket
 
 ATTEMPTS_MAX = 4
-"""How many recent handshake attempts to one peer are kept, so that a late reply is still accepted.
+"""How many recent handshake attempts are remembered per peer.
 
-Several are needed because the first retries can be sent before one round trip has passed.
+On a slow path, retries are sent before the reply to the first attempt can arrive. Remembering the earlier attempts
+allows that reply to be accepted.
 """
 TARGETS_MAX = 6
 HURRIED_S = 1.0
-"""The delay before the next handshake retry, in seconds, after `hurry` has sent an attempt ahead of schedule."""
+"""How long to wait before retrying a handshake attempt that `hurry` sent, in seconds."""
 CLAIMED_PER_S, CLAIMED_BURST = 1.0, 24.0
 """The rate limit on handshake initiations to one peer's unverified addresses.
 
-Each initiation is 1,152 bytes long, and a malicious peer could advertise a victim's address to have it flooded.
+Without the limit, a malicious peer could advertise a victim's address as its own. This member would then flood the
+victim with initiations of 1,152 bytes each.
 """
 ALL_CLAIMED_PER_S, ALL_CLAIMED_BURST = 16.0, 256.0
-"""The rate limit on handshake initiations to the unverified addresses of all peers together.
+"""The limit on the total rate of handshake initiations to unverified addresses, across all peers.
 
-A per-peer limit is not enough, because an attacker could give many fake members the same victim's address.
+A per-peer limit is not enough. An attacker could create many fake members that all advertise the address of one
+victim.
 """
 INFINITE = float("inf")
 
@@ -57,9 +60,9 @@ class _Attempt:
     """The key that decrypts a COOKIE datagram sent in reply to this attempt."""
     targets: frozenset[AnyAddress]
     uncookied: set[AnyAddress]
-    """The destination addresses that have not replied with a COOKIE yet.
+    """The destinations of this attempt that have not replied with a COOKIE yet.
 
-    Only one COOKIE is accepted per address.
+    A COOKIE is accepted only from an address in this set, and the address is then removed.
     """
 
 
@@ -70,11 +73,12 @@ class HandshakeInitiator:
         context: The state that all peers share.
         member: The peer's ID.
         paths: Supplies the addresses and relays to try.
-        accept: Called with the payload and the source of an authentic RESPONSE and the time. Returns False if it
-            comes from an outdated process of the peer.
-        on_channel: Called with the new channel, the source of the RESPONSE, the time, the size of the RESPONSE,
-            and whether the handshake has validated that source.
-        wake_at: Requests a call of `tick` no later than the given time.
+        accept: Called as `accept(payload, source, now)` for each authentic RESPONSE. Returns False to reject the
+            RESPONSE, for example because the peer sent it before its latest restart.
+        on_channel: Called as `on_channel(channel, source, now, size, is_proved)` when the handshake completes.
+            `source` and `size` describe the RESPONSE. `is_proved` is true if the peer is known to receive
+            datagrams at `source`.
+        wake_at: Schedules a call to `tick` no later than the given time.
     """
 
     def __init__(
@@ -99,9 +103,10 @@ class HandshakeInitiator:
         self._claimed: TokenBucket | None = None
         self._tries = 0
         self.wanted_at = -INFINITE
-        """The last time that there was something to send to the peer.
+        """When this member last had something to send to the peer.
 
-        For `wanted_s` after that time, the handshake backoff has a lower cap, so retries are more frequent.
+        For the next `wanted_s` seconds, the backoff is capped at a lower value, so handshakes are retried more
+        often.
         """
         self.deadline = INFINITE
         """When the next handshake attempt is due, or infinity if no handshake is in progress."""
@@ -133,13 +138,17 @@ class HandshakeInitiator:
     def hurry(self, now: float) -> None:
         """Send an initiation at once, because the peer may have a new address.
 
-        The backoff does not restart from its minimum, since the address may be false and belong to a victim.
+        Retries start at `HURRIED_S` rather than at the shortest backoff. The new address might belong to an
+        innocent third party, which must not be flooded.
         """
         self._backoff = HURRIED_S
         self._initiate(now)
 
     def cancel(self) -> None:
-        """Abandon the handshake, because either side has established a channel or the peer was removed."""
+        """Stop the handshake in progress.
+
+        Call this when a channel has been established by either side, or when the peer is removed.
+        """
         for index in self._attempts:
             self._context.attempts.pop(index, None)
         self._attempts.clear()
@@ -152,7 +161,8 @@ class HandshakeInitiator:
         if targets:
             try:
                 datagram = self._new_attempt(targets)
-            # Only a host that runs an older version admits a member with such an invalid key.
+            # The peer's public key is invalid. That can happen only if a host with an older version of this
+            # library admitted the peer.
             except MalformedBytes:
                 context.counters["peer: unusable key"] += 1
                 self.deadline = INFINITE
@@ -170,8 +180,8 @@ class HandshakeInitiator:
     def _targets(self, now: float) -> list[AnyAddress]:
         """Return the addresses and relays to send the next handshake attempt to.
 
-        Unsafe addresses are filtered out, except when this side is a joiner and has taken the addresses from its
-        ticket.
+        Addresses that fail `is_safe_target` are left out. A joiner skips that check, because its addresses come
+        from its ticket.
         """
         paths, addresses = self._paths, self._paths.addresses
         claimed = addresses.candidates(self._context.addresses) if self.invite is None else list(addresses.known)
@@ -185,14 +195,17 @@ class HandshakeInitiator:
         return list(dict.fromkeys((*direct, *relays)))
 
     def _may_try(self, address: AnyAddress, is_claimed: bool, now: float) -> bool:
-        """Return whether the rate limits allow a handshake attempt to `address`, and charge them if so.
+        """Return whether the rate limits allow a handshake attempt to `address`.
 
-        Relays, validated addresses and the addresses in a joiner's ticket are exempt.
+        An allowed attempt counts toward the limits. The limits do not apply to relays, to validated addresses, or
+        to the addresses in a joiner's ticket.
         """
         path = self._paths.known.get(address)
         if isinstance(address, RelayedAddress) or (path is not None and path.was_validated):
             return True
-        if not is_claimed:  # The address is known only as the source of a handshake datagram, which can be forged.
+        # The peer has not advertised this address. It is only the source address of a handshake datagram and could
+        # be forged, so the anti-amplification limit applies.
+        if not is_claimed:
             return path is not None and path.try_charge(handshake.HANDSHAKE_SIZE, now)
         if self.invite is not None:
             return True
@@ -204,7 +217,8 @@ class HandshakeInitiator:
     def _new_attempt(self, targets: list[AnyAddress]) -> bytes:
         """Build an INITIATION datagram, and register a handler for the replies to it.
 
-        Retries cycle through the versions of the cluster's secrets, because the peer may not have the newest one.
+        The peer might not have the newest version of the cluster's secrets, so each retry uses the next version in
+        turn.
         """
         context = self._context
         secrets = context.secrets[self._tries % len(context.secrets)]
@@ -263,10 +277,13 @@ class HandshakeInitiator:
             self._on_response(attempt, datagram, source, now)
 
     def _on_cookie(self, attempt: _Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """Resend the initiation with the cookie, which a peer under load requires as proof of our address.
+        """Handle a COOKIE by resending the initiation with that cookie attached.
 
-        One COOKIE is accepted from each target, and the initiation goes back to that target only. A forged or
-        replayed COOKIE therefore cannot be used for amplification or reflection.
+        A peer under load sends a cookie to check that this member really receives datagrams at its source address.
+
+        Only one COOKIE is accepted from each address that the initiation went to, and the initiation is resent
+        only to that address. A forged or replayed COOKIE therefore cannot multiply this member's traffic or
+        redirect it to a victim.
         """
         counters = self._context.counters
         if source not in attempt.uncookied:
@@ -314,7 +331,8 @@ class HandshakeInitiator:
         context.log_keys(
             ours=local_index, receive=keys.responder_sends, theirs=sender_index, send=keys.initiator_sends
         )
-        # A RESPONSE validates its source address only if the initiation was sent to that address alone. If it was
-        # sent to several, the peer could receive it at one and spoof another as the source.
+        # A RESPONSE proves that the peer received the initiation, but not at which address. The source address is
+        # therefore proved only if the initiation went nowhere else. Otherwise, the peer could have received the
+        # initiation at one address and forged another as the source of its RESPONSE.
         is_proved = attempt.targets == {source}
         self._on_channel(channel, source, now, len(datagram), is_proved)

@@ -33,9 +33,9 @@ class LinkStatus:
     round_trip_deviation_ms: float
     """The jitter: the mean deviation of RTT samples from the smoothed RTT, in milliseconds."""
     loss: float | None
-    """The fraction of the other member's last thousand or so datagrams that were lost, from 0 to 1.
+    """The packet loss from the other member to this one, as a fraction from 0 to 1.
 
-    It is None if too few datagrams have been sent to tell.
+    It is measured over roughly the last thousand datagrams, and is None until there are enough of them.
     """
     datagrams_out: int
     """The number of encrypted datagrams sent to the other member."""
@@ -48,7 +48,8 @@ class LinkStatus:
     handshakes: int
     """The number of completed handshakes.
 
-    There is one to connect, one every two minutes to change keys, and one whenever a reply takes more than 2 s.
+    The first handshake opens the connection. Another replaces the keys every two minutes. A handshake also starts
+    whenever the other member has not replied for 2 seconds.
     """
     transfers_out: int
     """The number of large messages and snapshots that are currently being sent to the other member."""

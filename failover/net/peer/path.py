@@ -27,9 +27,9 @@ class Path:
         """When the path was last validated, by a PONG or a handshake reply from its address."""
         self.round_trip = RoundTripTime()
         self.received = self.sent = 0
-        """The bytes received and sent on this path.
+        """The number of bytes received and sent on this path.
 
-        Until the path is validated, they limit how much more may be sent.
+        Until the path is validated, `sent` may be at most `AMPLIFICATION_FACTOR` times `received`.
         """
 
     @property
@@ -47,9 +47,10 @@ class Path:
         return self.validated_at != -INFINITE
 
     def try_charge(self, size: int, now: float) -> bool:
-        """Charge `size` bytes against the anti-amplification limit, and return whether they may be sent.
+        """Return whether the anti-amplification limit allows sending `size` bytes, and count them if so.
 
-        Validated paths are exempt. Relayed paths are too, because a relay forwards only to members.
+        The limit does not apply to a validated path. Nor does it apply to a relayed path, because a relay forwards
+        datagrams only to members.
         """
         if self.is_relayed or self.is_valid(now):
             return True
