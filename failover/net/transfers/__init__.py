@@ -10,23 +10,28 @@ other, so they can complete out of order. There are two kinds:
                   <--  ACK ...               CHUNK ...  -->
                                              <--  ACK ...
 
-A batch needs no setup round trip: OPEN accompanies each chunk until the first ACK arrives. The receiver
-reassembles it in memory. A snapshot waits for ACCEPT and is written straight to a sink, usually a file. Its last
-chunk is acknowledged only after the digest has been verified. An interrupted snapshot is kept for two minutes, so
-that a new transfer with the same digest can resume it, even from another peer.
+Batches. The sender starts at once, and attaches OPEN to each chunk until the first ACK arrives. The receiver
+reassembles the message in memory.
 
-Acknowledgments. An ACK is cumulative and selective: it covers all chunks below a number, plus a bitmap of later
-ones. The receiver sends one for every 8 chunks (4 if there are gaps), or after a delay of 5 ms.
+Snapshots. The sender waits for ACCEPT before it sends any chunks. The receiver writes the chunks straight to a
+*sink*, usually a file, and verifies the digest before it acknowledges the last chunk. If the transfer is
+interrupted, the receiver keeps the chunks for two minutes. A new transfer of the same snapshot then continues from
+there, even if it comes from another peer.
 
-Loss recovery. As in RACK-TLP (RFC 8985), a chunk is lost once a chunk that was sent sufficiently later has been
-acknowledged. If ACKs stop altogether, the retransmission timeout (RTO) resends two chunks as probes, with
-exponential backoff. After three timeouts in a row, everything in flight is considered lost.
+Acknowledgments. An ACK holds the number of the first missing chunk, and a bitmap of the later chunks that have
+arrived. The receiver sends an ACK after every 8 chunks, or every 4 while chunks are missing. It never delays an
+ACK by more than 5 ms.
 
-Congestion control. All transfers to one peer share a delay-based congestion window and a pacer, which keep router
-queues short for heartbeats and game traffic. Batches take priority over snapshots.
+Loss recovery. As in RACK-TLP (RFC 8985), a chunk counts as lost once a chunk that was sent sufficiently later has
+been acknowledged. If ACKs stop altogether, the retransmission timeout (RTO) expires. The sender then resends two
+chunks as probes and doubles the timeout. After three timeouts in a row, all chunks in flight count as lost.
 
-Failure. Either side can abort a transfer with END, and both give up after 2 s of silence for a batch or 15 s for a
-snapshot. Delivery is therefore not guaranteed, and Raft sends the content again if it is still needed.
+Congestion control. All transfers to one peer share a delay-based congestion window and a pacer. These keep router
+queues short, so that heartbeats and game traffic are not delayed. Batches take priority over snapshots.
+
+Failure. Either side can abort a transfer with END. Each side also gives up if the other does not respond for 2 s
+(batch) or 15 s (snapshot). Delivery is therefore not guaranteed. Raft sends the content again if it is still
+needed.
 
 protocol.py      size limits, timeouts, and the interfaces for reading and writing snapshots
 sender.py        the sending side; congestion.py has the RTT estimator, the congestion window and the pacer

@@ -1,21 +1,26 @@
 """Congestion control for the transfers to one peer: RTT estimation, the congestion window and pacing.
 
-Small messages bypass congestion control, but they wait in any queue that transfers build up in a router. The
-controller is therefore delay-based, like FAST TCP (Wei, Jin, Low and Hegde 2006, equation 4). Once per round trip,
-the window moves toward `window * base RTT / RTT + share`. From any starting point, it converges within a few round
-trips to the size that keeps `share` chunks queued. There are three differences from FAST TCP:
+Small messages bypass congestion control, but they still have to wait in any router queue that a transfer builds
+up. To keep those queues short, the controller reacts to delay, as FAST TCP does (Wei, Jin, Low and Hegde 2006,
+equation 4).
 
-- The share grows with the square root of the rate, so faster flows may queue more, as in BBR and Copa. Two
-  transfers still share a bottleneck fairly, and a slow link does not get a long queue.
+Once per round trip, the window moves toward `window * base RTT / RTT + share`. The *base RTT* is the round-trip
+time without queuing, and the *share* is the number of chunks that the sender aims to keep queued. The window
+reaches that goal within a few round trips, whatever its initial size.
+
+The controller differs from FAST TCP in these ways:
+
+- The share grows with the square root of the sending rate, so a faster transfer may queue more chunks, as in BBR
+  and Copa. Two transfers still divide a bottleneck fairly, and a slow link does not get a long queue.
 - The first few milliseconds of extra delay are ignored, because they come from process scheduling, not queuing.
-- The RTT of a round is its lowest sample (Copa's "standing" RTT, Arun and Balakrishnan 2018), so jitter is not
-  mistaken for queuing. The base RTT is the minimum of the last 10 to 20 seconds. Every 10 seconds, the window is
-  cut to a quarter for two round trips, so that a flow that started behind a full queue can measure the true base
-  RTT (LEDBAT++, BBR).
+- The formula uses the lowest RTT sample of each round trip, so that jitter is not mistaken for queuing. Copa calls
+  this the "standing" RTT (Arun and Balakrishnan 2018).
+- The base RTT is the lowest sample of the last 10 to 20 seconds. If the queue never emptied, that value would be
+  too high. Every 10 seconds, the window is therefore cut to a quarter for two round trips, as in LEDBAT++ and BBR.
 
-Only heavy loss shrinks the window, because a wireless link that loses 2% of its datagrams is not congested. Slow
-start grows the window by half per round trip until the RTT rises (HyStart, RFC 9406). Pacing spreads the chunks
-over the round trip in short bursts, so that they do not overflow small buffers along the path.
+Packet loss shrinks the window only if the loss is heavy, because a wireless link that loses 2% of its datagrams is
+not congested. Slow start grows the window by 50% per round trip until the RTT rises (HyStart, RFC 9406). Pacing
+spreads the chunks over the round trip in short bursts, so that they do not overflow small buffers along the path.
 """
 
 from __future__ import annotations
@@ -39,10 +44,9 @@ A receiver also drops any chunk that is more than this many positions ahead of t
 QUEUE_IGNORED_S = 0.004
 """An RTT that exceeds the base RTT by no more than this is not treated as queuing."""
 QUEUE_SHARE = 0.2
-"""Sets how many chunks the sender aims to keep queued at the bottleneck.
+"""The factor that determines how many chunks the sender aims to keep queued at the bottleneck.
 
-The target is this factor times the square root of the rate in chunks per second: 7 chunks at 10 Mbit/s, and 2 at 1
-Mbit/s.
+The target is `QUEUE_SHARE * sqrt(chunks per second)`. That is 2 chunks at 1 Mbit/s, and 7 chunks at 10 Mbit/s.
 """
 STEP = 0.5
 """Each round trip, the congestion window moves this fraction of the way toward its target size."""
@@ -62,13 +66,16 @@ GROWTH = 1 / 8
 """The fraction by which the congestion window grows per round trip when there is no queuing delay."""
 PACE_GAIN = 1.25
 PACE_GAIN_STARTUP = 1.5
-"""The pacing rate, in congestion windows per round trip: normally, and during slow start."""
+"""The pacing rate during slow start, in congestion windows per round trip.
+
+After slow start, the rate is `PACE_GAIN`.
+"""
 PACE_UNMEASURED_S = 0.001
 BURST_MIN, BURST_MAX = 8, 64
 BURST_S = 0.002
-"""The pacer may send this many seconds' worth of chunks in one burst.
+"""The size of one burst of chunks, expressed as seconds of sending at the pacing rate.
 
-The number of chunks is clamped to the range from `BURST_MIN` to `BURST_MAX`.
+Whatever the rate, the pacer allows bursts of at least `BURST_MIN` and at most `BURST_MAX` chunks.
 """
 
 
@@ -150,7 +157,7 @@ class CongestionController:
         self._is_full = False
         """Whether at least half of the congestion window was used in this round trip.
 
-        An underused window must not grow.
+        The window may grow only if this is true.
         """
         self._credit = float(BURST_MIN)
         self._credit_at = -math.inf
@@ -168,7 +175,7 @@ class CongestionController:
         window = max(self.window * DRAIN, WINDOW_MIN) if now < self._drain_until else self.window
         return window if is_snapshot else max(2 * window, BATCH_WINDOW_MIN)
 
-    # Feedback from the sender.
+    # Reacting to ACKs, losses and other events that `Sender` reports.
 
     def on_ack(self, count: int, round_trip_s: float | None, in_flight: int, now: float) -> None:
         """Record an ACK that newly acknowledges `count` chunks, out of `in_flight` that were outstanding.
@@ -216,7 +223,10 @@ class CongestionController:
         self._drain_until = now + DRAIN_ROUND_TRIPS * (self.round_trip.smoothed_s or 0.0)
 
     def _slow_start(self, count: int, round_trip_s: float, now: float) -> None:
-        """Grow the window by half per round trip until queuing delay appears, then drain the queue."""
+        """Grow the window by 50% per round trip.
+
+        Once the RTT shows queuing delay, end slow start and shrink the window so that the queue drains.
+        """
         if self._is_full:
             self.window = min(self.window + count / 2, WINDOW_MAX)
         has_queue = round_trip_s > self.base_s * 9 / 8 + QUEUE_IGNORED_S

@@ -14,7 +14,10 @@ from failover.net.frames import CHUNK_SIZE
 from failover.net.transfers.protocol import SnapshotSink, chunk_count
 
 KEPT_S = 120.0
-"""How long a partly received snapshot is kept, in seconds, so that a later transfer can resume from it."""
+"""How long the chunks of an interrupted snapshot transfer are kept, in seconds.
+
+Within that time, a new transfer of the same snapshot needs to send only the missing chunks.
+"""
 INFINITE = float("inf")
 
 
@@ -61,8 +64,8 @@ class Incoming:
     def ack_fields(self) -> tuple[int, int]:
         """The `below` and `bitmap` fields for the next ACK.
 
-        They never acknowledge the last chunk of a complete transfer. The final ACK does that, once the content has
-        been verified.
+        Even when all chunks have arrived, these fields report the last chunk as missing. The receiver acknowledges
+        that chunk separately, after it has verified the content.
         """
         if self.is_complete:
             return self.count - 1, 0
@@ -118,7 +121,10 @@ class IncomingSnapshot(Incoming):
         self.sink, self.below, self._beyond = kept.sink, kept.below, kept.beyond
 
     def keep(self, until: float) -> InterruptedSnapshot:
-        """Return the chunks received so far, in a form that a later transfer can resume from until `until`."""
+        """Return the progress so far, so that a later transfer can resume this snapshot.
+
+        The result expires at the time `until`.
+        """
         return InterruptedSnapshot(self.digest, self.size, self.sink, self.below, self._beyond, until)
 
 
@@ -135,10 +141,13 @@ class InterruptedSnapshot:
 
 
 class UnfinishedSnapshots:
-    """Tracks the incoming snapshots from all peers, and keeps one interrupted snapshot for resuming.
+    """Tracks the snapshots that are arriving from all peers.
 
-    A malicious peer could leave garbage under the digest of another peer's snapshot. The transfer that resumes
-    from it then fails the digest check, and the next one starts from scratch.
+    It also keeps the chunks of one interrupted transfer, so that a later transfer can resume the snapshot.
+
+    A malicious peer could send garbage under the digest of a genuine snapshot, and then stop. An honest transfer
+    that resumes from those chunks fails the digest check. The garbage is then discarded, so the next transfer
+    starts from scratch.
     """
 
     __slots__ = ("_kept", "arriving")
@@ -146,7 +155,7 @@ class UnfinishedSnapshots:
     def __init__(self) -> None:
         self._kept: InterruptedSnapshot | None = None
         self.arriving: dict[IncomingSnapshot, Callable[[], None]] = {}
-        """The snapshots being received, each with a callback that ends its transfer but keeps its chunks."""
+        """Maps each arriving snapshot to a callback that ends the transfer without discarding the chunks."""
 
     def put(self, kept: InterruptedSnapshot) -> None:
         """Keep a partly received snapshot for resuming. Only one is kept, so any earlier one is discarded."""
@@ -154,9 +163,10 @@ class UnfinishedSnapshots:
         self._kept = kept
 
     def take(self, digest: bytes, size: int, now: float) -> InterruptedSnapshot | None:
-        """Remove and return the partial snapshot with this digest and size, or return None.
+        """Remove and return the partial snapshot with this digest and size, or None if there is none.
 
-        If another peer is still sending the same snapshot, its transfer is ended and its data is taken over.
+        If that snapshot is still arriving from another peer, that transfer is ended first, and its chunks are
+        returned.
         """
         self.expire(now)
         for arriving, end in list(self.arriving.items()):

@@ -1,7 +1,10 @@
-"""The limits and timeouts that both ends of a transfer share, and the interfaces for snapshot sources and sinks.
+"""The limits and timeouts of transfers, and the interfaces for reading and writing snapshots.
 
-A batch is one encoded message of up to 1 MiB, whose chunks follow OPEN immediately. A snapshot has up to 256 MiB,
-is announced with a message and the SHA-256 of its content, and waits for ACCEPT.
+There are two kinds of transfer, and both begin with an OPEN frame:
+
+- A *batch* is one encoded message of up to 1 MiB. The sender starts sending its chunks immediately.
+- A *snapshot* can be up to 256 MiB. Its OPEN frame carries a header message and the SHA-256 digest of the content.
+  The sender waits for an ACCEPT frame before it sends any chunks.
 """
 
 from __future__ import annotations
@@ -27,9 +30,10 @@ SNAPSHOT_SIZE_MAX = 256 << 20
 SNAPSHOT_TIMEOUT_S = 15.0
 """Both sides abort a snapshot transfer if the other side is unresponsive for this long."""
 CONCURRENT_SNAPSHOTS_MAX = 2
-"""The most snapshots that may be received at once from all peers, since each may fill a temporary file.
+"""The maximum number of snapshots that a member receives at once, from all peers together.
 
-Allowing two lets a new leader start sending before the old leader's snapshot transfer has timed out.
+The limit is low because each snapshot can fill a temporary file. A limit of two still lets a new leader start
+sending before the old leader's transfer has timed out.
 """
 RECEIVED_BYTES_MAX = 32 << 20
 """The most bytes of memory used for partly received large messages (batches), from all peers together."""
@@ -82,7 +86,10 @@ class SnapshotSink(Protocol):
 
 
 OpenSink = Callable[[MemberId, object, int], SnapshotSink | None]
-"""Called with the sender, the announcing message and the size of a snapshot. Returns a sink, or None to refuse."""
+"""A callback that returns the sink in which to store an incoming snapshot, or None to refuse it.
+
+Its arguments are the sender's ID, the snapshot's header message and the snapshot's size in bytes.
+"""
 
 
 class MemorySource:

@@ -1,7 +1,10 @@
 """The receiving side of the transfers from one peer.
 
-Memory is never allocated based on a size that the sender claims. A chunk whose transfer, number or length does not
-match the OPEN frame exactly is dropped and counted (CVE-2014-3506, CVE-2020-6016 to 6019).
+The receiver never allocates memory based on a size that the sender claims. Each chunk must belong to an open
+transfer, and its number and length must fit the size in that transfer's OPEN frame. Any other chunk is dropped and
+counted.
+
+Other libraries have had vulnerabilities in their reassembly code (CVE-2014-3506, CVE-2020-6016 to 6019).
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ INFINITE = float("inf")
 
 
 class Budget:
-    """Tracks the bytes of memory used for partly received large messages, against a limit that all peers share."""
+    """The memory budget, in bytes, for partly received large messages. All peers share one budget."""
 
     __slots__ = ("limit", "used")
 
@@ -75,7 +78,7 @@ class Receiver:
         self._highest = 0
         self._received_at = -INFINITE
         self._timeout_at = INFINITE
-        """A lower bound on the earliest transfer timeout. It is recomputed when it expires."""
+        """No transfer times out before this time. When the time is reached, the value is recomputed."""
         self._ack_at = INFINITE
         """A lower bound on the time when the next delayed ACK is due."""
 
@@ -136,8 +139,8 @@ class Receiver:
     def _make_room(self, is_snapshot: bool) -> None:
         """Drop the oldest incoming transfers to make room for a new one of the same kind.
 
-        A sender has at most four large messages and one snapshot in progress, so it must have abandoned any older
-        ones.
+        A sender never sends more than four large messages and one snapshot at a time. If a new transfer exceeds
+        that limit, the sender must have abandoned the oldest one.
         """
         same = sorted(
             each.transfer for each in self._active.values() if isinstance(each, IncomingSnapshot) == is_snapshot
@@ -208,7 +211,10 @@ class Receiver:
         self._emit(frames.ack(arriving.transfer, *arriving.ack_fields), now)
 
     def _verify(self, arriving: IncomingSnapshot, now: float) -> None:
-        """Start the digest check of a fully received snapshot, or poll it. Finish the transfer once it is done."""
+        """Start or poll the digest check of a fully received snapshot.
+
+        When the check has a result, the transfer either finishes or fails.
+        """
         try:
             if not arriving.is_verifying:
                 arriving.is_verifying = True
@@ -219,7 +225,8 @@ class Receiver:
             self._fail(arriving, "transfer: sink failed", now)
             return
         if outcome is None:
-            self._received_at = now  # the delay is on this side, so do not time the sender out
+            # The sender is waiting for this member's digest check, so the transfer must not time out.
+            self._received_at = now
             self._acknowledge_by(arriving, now + VERIFY_POLL_INTERVAL_S)
         elif outcome is False:
             self._fail(arriving, "transfer: wrong digest", now)
@@ -268,8 +275,8 @@ class Receiver:
     def _expires_at(self, arriving: Incoming) -> float:
         """Return when an incoming transfer times out.
 
-        A chunk of any transfer from this peer postpones the timeout, because all of them share the sender's
-        congestion window, so one transfer may be waiting behind another.
+        Any chunk from this peer postpones the timeout, even a chunk of another transfer. The peer's transfers
+        share one congestion window, so this transfer may simply be waiting for its turn.
         """
         silence_s = SNAPSHOT_TIMEOUT_S if isinstance(arriving, IncomingSnapshot) else BATCH_TIMEOUT_S
         return max(arriving.started_at, self._received_at) + silence_s

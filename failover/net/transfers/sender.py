@@ -23,13 +23,13 @@ from failover.net.transfers.protocol import (
 TAIL_LOSS_PROBES = 2
 """How many chunks are retransmitted on a timeout, as tail loss probes (RFC 8985).
 
-The originals may only be delayed. If they were lost, the ACKs for the probes reveal which other chunks are
-missing.
+The number is small because the chunks in flight might be delayed rather than lost. If they were lost, the ACKs for
+the probes show which chunks are missing.
 """
 TIMEOUTS_UNTIL_ALL_LOST = 3
 """After this many retransmission timeouts in a row, all chunks in flight are considered lost.
 
-Each of those timeouts is twice as long as the one before.
+The timeout doubles each time that it expires.
 """
 INFINITE = float("inf")
 
@@ -72,24 +72,30 @@ class Outgoing:
         self.acknowledged = False
         """Whether the receiver has acknowledged any part of this transfer.
 
-        Until it has, each chunk of a large message is sent together with the OPEN frame, in case earlier copies of
-        that frame were lost.
+        While this is false, the OPEN frame might have been lost. A large message therefore repeats that frame with
+        each chunk.
         """
         self.below = 0
         self.next_new = 0
         self.in_flight: dict[int, tuple[float, bool]] = {}
-        """The (send time, is a retransmission) pair of each chunk in flight, by number, in sending order."""
+        """Maps the number of each chunk in flight to its send time and whether it is a retransmission.
+
+        The entries are in the order in which the chunks were sent.
+        """
         self.newest_acked_sent_at = -INFINITE
         """The send time of the most recently sent chunk that has been acknowledged, for loss detection."""
         self.lost: deque[int] = deque()
         self._beyond = 0
-        """A bitmap of the selectively acknowledged chunks. Bit 0 is chunk `below` + 1."""
+        """A bitmap of the acknowledged chunks after `below`, which is the first unacknowledged chunk.
+
+        Bit 0 stands for chunk `below + 1`.
+        """
         self._source = source
 
     def apply_accept(self, below: int, bitmap: int) -> bool:
-        """Apply an ACCEPT frame, so that the chunks that the receiver already has are not sent.
+        """Record which chunks the receiver already has, according to its ACCEPT frame.
 
-        Return False if the frame lists chunks that the receiver cannot have.
+        Those chunks will not be sent. Return False if the frame is invalid for a transfer of this size.
         """
         reach = _ack_end(below, bitmap)
         if reach > self.count or below >= self.count:
@@ -116,9 +122,9 @@ class Outgoing:
 
     @property
     def awaits_final_ack(self) -> bool:
-        """Whether the transfer is only waiting for the final ACK, with no chunks left to send or in flight.
+        """Whether all chunks have been sent, and only the ACK that completes the transfer is missing.
 
-        That ACK can be lost, so the retransmission timer must keep running.
+        No chunk is in flight in this state. The retransmission timer must still run, in case that ACK is lost.
         """
         return self.accepted and not self.in_flight and not self.lost and self.next_new == self.count
 
@@ -170,7 +176,7 @@ class Sender:
 
     @property
     def round_trip(self) -> RoundTripTime:
-        """The RTT estimate, measured from chunks to their acknowledgments."""
+        """The estimated round-trip time, measured from sending a chunk to receiving its ACK."""
         return self.controller.round_trip
 
     @property
@@ -181,7 +187,9 @@ class Sender:
         deadline = min(self._rto_at, self._pace_at)
         for each in self._active.values():
             deadline = min(deadline, self._expires_at(each))
-            if not each.accepted and self._pace_at == INFINITE:  # otherwise, the pacer's timer resends OPEN
+            # While the pacer's timer is running, OPEN needs no timer of its own: it is resent when the pacer's
+            # timer fires.
+            if not each.accepted and self._pace_at == INFINITE:
                 deadline = min(deadline, each.open_at)
         return deadline
 
@@ -201,10 +209,10 @@ class Sender:
         self.send_more(now)
 
     def send_snapshot(self, header: bytes, source: SnapshotSource, now: float) -> None:
-        """Start a snapshot transfer, aborting any unfinished one to the same peer.
+        """Start a snapshot transfer, and abort any earlier one that is still in progress.
 
-        The aborted transfer is not reported as failed. If it were, the caller would attribute the failure to the
-        new transfer and start a third, which would abort the second in the same way.
+        The aborted transfer is not reported as failed, because the caller would think that the new transfer had
+        failed. The caller would then start yet another transfer, and the cycle would repeat forever.
         """
         for each in [each for each in self._active.values() if each.is_snapshot]:
             self._emit(frames.end(each.transfer, True), now)
@@ -271,7 +279,11 @@ class Sender:
         self._find_lost(outgoing)
 
     def _find_lost(self, outgoing: Outgoing) -> None:
-        """Mark a chunk as lost if another chunk, sent more than `reordering_s` later, has been acknowledged."""
+        """Mark overdue chunks as lost.
+
+        A chunk is overdue if the receiver has acknowledged another chunk that was sent more than `reordering_s`
+        after it.
+        """
         lost_before, missing = outgoing.newest_acked_sent_at - self.round_trip.reordering_s, []
         for number, (sent_at, _) in outgoing.in_flight.items():
             if sent_at >= lost_before:
@@ -311,7 +323,7 @@ class Sender:
 
     def _send_more_of(self, outgoing: Outgoing, credit: int, now: float) -> int:
         if not outgoing.accepted and outgoing.open_at <= now:
-            # Back off exponentially, or an unanswered OPEN would be retransmitted a hundred times a second.
+            # Back off exponentially. Otherwise, an unanswered OPEN would be resent a hundred times a second.
             later_s = max(self.round_trip.timeout_s * 2, now - outgoing.started_at)
             outgoing.open_at = now + min(later_s, RTO_MAX_S)
             self._emit(outgoing.opening, now)
@@ -354,8 +366,9 @@ class Sender:
                 self._counters["transfer: receiver silent"] += 1
                 self._give_up(outgoing, now)
                 if now - self._received_at >= BATCH_TIMEOUT_S:
-                    # Drop the queued messages too. They are stale, and letting each one time out would take
-                    # another half minute. Raft resends them.
+                    # The peer has stopped responding, so drop the queued messages too. They are stale, and waiting
+                    # for each to time out would take another half minute in total. Raft resends whatever is still
+                    # needed.
                     self._counters["transfer: receiver silent"] += len(self._waiting)
                     self._drop_waiting()
         if now >= self._rto_at:
@@ -392,8 +405,9 @@ class Sender:
     def _expires_at(self, outgoing: Outgoing) -> float:
         """Return when an outgoing transfer times out.
 
-        Once a transfer is accepted, an ACK for any transfer to this peer postpones the timeout, because all of
-        them share one congestion window.
+        Once the receiver has accepted this transfer, any ACK from the receiver postpones the timeout, even an ACK
+        for another transfer. The transfers share one congestion window, so this one may simply be waiting for its
+        turn.
         """
         heard_at = max(outgoing.started_at, self._received_at) if outgoing.accepted else outgoing.started_at
         return heard_at + (SNAPSHOT_TIMEOUT_S if outgoing.is_snapshot else BATCH_TIMEOUT_S)
