@@ -1,10 +1,12 @@
-"""A supervisor process that runs one command, and kills it and its descendants before the member's lease expires.
+"""A supervisor process that runs the user's command, and kills it before the host's lease expires.
 
-The supervisor is a separate process because the member's process may be killed or suspended. The command must stop
-even then, since another machine starts its own copy as soon as the lease expires. This file is run by path and
-does not import the rest of the library.
+The lease is the period during which no other member can become the host. Once the lease has expired, a new host
+may start its own copy of the command. By then, this copy and all of its descendant processes must have stopped.
 
-The supervisor talks to its parent over a socket, one message per line:
+The supervisor is a separate process so that it can stop the command even if the member's process is killed or
+suspended. This file is run as a script and does not import the rest of the library.
+
+The supervisor exchanges one-line messages with its parent, the member's process, over a socket:
 
     receives  until 1234.5    the lease expires at this time, on a clock that includes suspended time
               stop 5          stop the command within this many seconds
@@ -33,9 +35,9 @@ POLL_INTERVAL_S = 0.02
 The supervisor polls because a single long timeout would fire late if the computer were suspended during it.
 """
 KILL_BEFORE_S = 0.04
-"""SIGKILL is sent this many seconds before the lease expires."""
+"""The command is sent SIGKILL this many seconds before the host's lease expires."""
 TERMINATE_BEFORE_S = 0.1
-"""SIGTERM is sent at least this many seconds before the lease expires."""
+"""The command is sent SIGTERM at least this many seconds before the host's lease expires."""
 GRACE_S = 5.0
 """Seconds that the command gets to exit after the member's process has died.
 
@@ -43,12 +45,18 @@ The command is killed sooner if the lease expires first.
 """
 SHUTDOWN_SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
 MARK = "FAILOVER_MARK"
-"""Name of the environment variable that tags a command and its descendants, so that orphans can be found."""
+"""Name of the environment variable that identifies the processes of a supervised command.
+
+Child processes inherit the variable, so they can be found even after the supervisor has died.
+"""
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER = 1, 36
 
 
 def now() -> float:
-    """Read a clock that keeps running while the computer sleeps, as `surroundings.system_clock` does."""
+    """Return the time in seconds, on a clock that keeps running while the computer sleeps.
+
+    The member uses the same clock, through `surroundings.system_clock`.
+    """
     if sys.platform == "linux":
         return time.clock_gettime(time.CLOCK_BOOTTIME)
     if sys.platform == "darwin":
@@ -80,9 +88,10 @@ def descendants() -> list[int]:
 
 
 def marked(mark: str) -> list[int]:
-    """Return the IDs of all other processes whose environment has the `MARK` variable set to `mark`.
+    """Return the IDs of the processes whose environment variable `MARK` has the value `mark`.
 
-    This finds the processes of a command that were left behind when its supervisor was killed.
+    The calling process is excluded. Use this function to find the processes that kept running after their
+    supervisor was killed.
     """
     found, line = [], f"{MARK}={mark}".encode()
     for folder in Path("/proc").glob("[0-9]*"):
@@ -93,9 +102,9 @@ def marked(mark: str) -> list[int]:
 
 
 def kill(processes: list[int]) -> None:
-    """Send SIGKILL to each of the given process IDs.
+    """Send SIGKILL to each of the given processes, ignoring errors.
 
-    Errors are ignored, so a process that runs as another user survives unless the caller is root.
+    Only root may kill another user's process. Without that permission, such a process keeps running.
     """
     for process in processes:
         with suppress(ProcessLookupError, PermissionError):
@@ -103,7 +112,7 @@ def kill(processes: list[int]) -> None:
 
 
 class Supervisor:
-    """Runs one command and stops it on request, or when the lease is about to expire."""
+    """Runs one command, and stops the command on request or just before the host's lease expires."""
 
     def __init__(self, connection: socket.socket, until: float, command: list[str]) -> None:
         self._socket, self._buffer = connection, b""
@@ -122,8 +131,8 @@ class Supervisor:
             self._wait()
         finally:
             while self._reap():
-                # Kill the process group as well as the descendants, because macOS has no /proc in which to find
-                # descendants.
+                # `descendants()` reads /proc, so it finds nothing on macOS. Kill the command's process group as
+                # well.
                 with suppress(ProcessLookupError, PermissionError):
                     os.killpg(self._pid, signal.SIGKILL)
                 kill(descendants())
@@ -139,7 +148,8 @@ class Supervisor:
 
     def _receive(self) -> None:
         data = b""
-        with suppress(OSError):  # the read fails if the parent was killed while it had unread data
+        # If the parent was killed before it read all of our messages, `recv` fails instead of returning b"".
+        with suppress(OSError):
             data = self._socket.recv(4096)
         if not data:
             self._socket.close()

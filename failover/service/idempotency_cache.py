@@ -21,7 +21,7 @@ REPLY_SIZE_MAX = 64
 KEY_REUSED = 7
 """Reply code for an idempotency key that was already used for a different write.
 
-The value is 7 because the state machines in `failover.machines` use codes 0 to 6.
+Codes 0 to 6 are taken by the state machines in `failover.machines`.
 """
 
 _FORMAT = b"answered keys 1\n"
@@ -32,7 +32,7 @@ class IdempotencyCache:
     """A bounded map from each idempotency key to the reply of the write that first used it."""
 
     def __init__(self, keys_max: int = KEYS_MAX) -> None:
-        """Create an empty cache for up to `keys_max` keys. The limit must be the same on all members."""
+        """Create an empty cache for up to `keys_max` keys. All members must use the same `keys_max`."""
         self._keys_max = keys_max
         self._by_key: Tree[bytes] = Tree()
         """Maps each idempotency key to its sequence number, command hash and reply, as one byte string."""
@@ -42,9 +42,10 @@ class IdempotencyCache:
         self._sum = MultisetHash()
 
     def find(self, key: bytes, command: bytes, index: int) -> bytes | None:
-        """Return the cached reply for `key`, or None if the key is new.
+        """Return the reply to a command whose idempotency key is `key`, or None if the key is new.
 
-        Returns a `KEY_REUSED` reply if the key was first used with a different command.
+        If the key was first used with the same command, the result is the cached reply. If it was first used with
+        a different command, the result is an error reply with the code `KEY_REUSED`.
         """
         known = self._by_key.get(key)
         if known is None:

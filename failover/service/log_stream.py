@@ -1,8 +1,11 @@
-"""Streams the library's log to HTTP clients: buffers the most recent lines and notifies readers of new ones.
+"""Streams the library's log messages to HTTP clients, which this module calls readers.
 
-While a reader asks for more detail than the application has configured, the logger's level is lowered and the
-levels of the application's handlers are raised to match, so their output does not change. Without readers, the
-only cost is that of one extra handler.
+A logging handler buffers the most recent lines and notifies the readers of new lines. While there are no readers,
+that handler is the only overhead.
+
+A reader can ask for more detail than the application has configured. The logger's level is then lowered for as
+long as the reader is connected. The application's own handlers are set to the previous level, so that their output
+does not change.
 """
 
 from __future__ import annotations
@@ -72,8 +75,9 @@ class LogStream(logging.Handler):
         self._lines.append(Line(self._last, record.created, _name(record.levelno), text))
         for reader in self._readers:
             reader.wake()
-        # Python prints a record to stderr if its logger has no handlers. Installing this handler turns that
-        # fallback off, so call it here if the application has no handlers of its own.
+        # If a logger has no handlers, Python prints its records to stderr through `logging.lastResort`. Adding
+        # this handler disables that fallback. If the application has no handlers of its own, call the fallback
+        # explicitly.
         last_resort = logging.lastResort
         if last_resort and record.levelno >= last_resort.level and not any(self._other_handlers()):
             last_resort.handle(record)
@@ -104,9 +108,10 @@ class LogStream(logging.Handler):
             self._set_levels()
 
     def _set_levels(self) -> None:
-        """Lower the logger's level to suit the most verbose reader.
+        """Lower the logger's level to the lowest level that any reader has asked for.
 
-        The levels of the application's own handlers are raised to match, which hides the extra records from them.
+        The application's own handlers must not see the additional records, so their levels are raised to the
+        logger's normal level.
         """
         for handler, level in self._raised_handlers:
             handler.setLevel(level)
@@ -123,7 +128,7 @@ class LogStream(logging.Handler):
         self._logger.setLevel(wanted)
 
     def _other_handlers(self) -> Iterator[logging.Handler]:
-        """Yield the application's own handlers that receive this logger's records."""
+        """Yield all other handlers that receive this logger's records, including those of parent loggers."""
         logger: logging.Logger | None = self._logger
         while logger is not None:
             yield from (handler for handler in logger.handlers if handler is not self)
@@ -137,7 +142,10 @@ def _name(level: int) -> str:
 
 @contextmanager
 def open_log(name: str = "failover") -> Iterator[LogStream]:
-    """Buffer a logger's most recent lines for the duration of the block. Overlapping blocks share one buffer."""
+    """Keep the most recent lines of the logger `name` in a buffer while the `with` block runs.
+
+    Nested or concurrent `with` blocks for the same logger share one buffer.
+    """
     logger = logging.getLogger(name)
     stream = next((each for each in logger.handlers if isinstance(each, LogStream)), None)
     if stream is None:

@@ -1,4 +1,4 @@
-"""Runs one computer's part of a service: its cluster member, its HTTP server and the user's command."""
+"""Runs a service on one computer: a cluster member, an HTTP server and the user's command."""
 
 from __future__ import annotations
 
@@ -54,7 +54,8 @@ async def run_machine(
     Raises:
         FailoverError: The member failed and cannot continue.
     """
-    # A cluster of one computer needs no check, because its host's lease never expires.
+    # Check that the host's lease is long enough to start the command. Skip the check in a cluster of one computer,
+    # where the lease never expires.
     if make_runner is not None and cluster.group.machines > 1:
         check_lease(cluster.settings.timing)
     runner = make_runner(_command_environment(cluster, local)) if make_runner is not None else None
@@ -86,8 +87,9 @@ async def _run_member(
             raise failover.StorageFailed(
                 f"cannot create {local.folder}: {error.strerror}; choose a different --folder"
             ) from None
-    # Turn off fast crash detection (the exit notice) if there is a command. The command keeps running until the
-    # lease expires even if its member is killed, so the other members must not elect a new host any sooner.
+    # With `exit_notice`, the other members elect a new host as soon as this process dies. But the user's command
+    # can outlive this process until the lease expires, so two copies of the command could run at once. Turn
+    # `exit_notice` off if there is a command.
     settings = cluster.settings if runner is None else replace(cluster.settings, exit_notice=False)
     async with (
         failover.open_member(
@@ -122,7 +124,10 @@ async def _handle_signals(ending: trio.Event) -> None:
 
 
 async def _shut_down(ending: trio.Event, runner: CommandRunner | None, everything: trio.CancelScope) -> None:
-    """Wait for a shutdown request, stop the command while this member is still the host, then cancel all tasks."""
+    """Wait for a shutdown request, then stop the user's command, and finally cancel all tasks.
+
+    This order ensures that the command stops before this member gives up the host role.
+    """
     await ending.wait()
     if runner is not None:
         await runner.end()
@@ -133,8 +138,8 @@ def _command_environment(cluster: ClusterFile, local: LocalConfig) -> dict[str, 
     bind, port = local.http
     here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
     here = f"[{here}]" if ":" in here else here
-    # The mark identifies the command's processes. It is a hash keyed with the cluster's secret, because another
-    # cluster on this computer may use the same member name.
+    # `mark` goes into an environment variable by which the command's processes can be found later. Another cluster
+    # on this computer might use the same member name, so the hash is keyed with this cluster's secret.
     mark = blake2s(f"{local.name}/{local.port}".encode(), key=cluster.group.secret[:32])
     return {
         command_supervisor.MARK: mark.hexdigest(),

@@ -1,9 +1,14 @@
-"""Queue commands for HTTP clients, which hold each received item until a visibility timeout expires.
+"""State machine commands that let HTTP clients consume items from the queue.
 
-The timeout is measured in cluster time. The queue expects each consumer to belong to a member's process, but an
-HTTP client may use a different member for every request. Each received item therefore gets its own consumer,
-identified by a receipt number that the client can present to any member. Every command here applies several of the
-queue's own commands at a single log index, so no intermediate state is visible.
+A received item is hidden from other clients until it is acknowledged or its visibility timeout expires. The
+timeout is measured on the cluster's replicated clock.
+
+The queue ties each consumer to one member's process, but an HTTP client may use a different member for every
+request. This module therefore registers a new consumer for each received item. The client gets that consumer's ID
+as a receipt, and can present the receipt to any member.
+
+Each command in this module runs several of the queue's own commands within one log entry, so no intermediate state
+is visible.
 """
 
 from __future__ import annotations
@@ -18,9 +23,9 @@ from failover.machines.coding import Reader, number, sized
 POP, RECEIVE, FINISH, GIVE_BACK, KEEP = range(4, 9)
 """The first byte of each kind of command. These values are stored in the Raft log and must never change."""
 _CONSUMER_PREFIX = b"http"
-"""Prefix of the synthetic 12-byte sender ID under which an HTTP client uses the queue.
+"""Prefix of the fake member IDs that this module passes to the queue on behalf of HTTP clients.
 
-Real member IDs are 32 bytes long, so a synthetic ID cannot collide with one.
+A fake ID is 12 bytes long and a real member ID is 32 bytes long, so the two cannot collide.
 """
 
 
@@ -30,17 +35,27 @@ def pop(topic: bytes) -> bytes:
 
 
 def receive(topic: bytes, hold_s: float) -> bytes:
-    """Encode a command that receives a topic's oldest item and hides it from other consumers for `hold_s`."""
+    """Encode a command that returns the oldest item of a topic.
+
+    The item stays in the queue, but is hidden from other consumers for `hold_s` seconds.
+    """
     return number(RECEIVE, 1) + number(round(hold_s * 1_000_000)) + sized(topic, 1)
 
 
 def settle(kind: int, receipt: int, item: int) -> bytes:
-    """Encode a command for a received item: `FINISH` (ack), `GIVE_BACK` (nack) or `KEEP` (restart its timeout)."""
+    """Encode a command that acts on an item that a client has received.
+
+    `kind` is `FINISH` to acknowledge the item, `GIVE_BACK` to return it to the queue, or `KEEP` to restart its
+    visibility timeout.
+    """
     return number(kind, 1) + number(receipt) + number(item)
 
 
 class Receipts:
-    """Applies HTTP clients' queue commands, which identify each received item by a receipt number."""
+    """Applies the queue commands of HTTP clients.
+
+    A client gets a receipt number with each item, and presents that number to acknowledge or return the item.
+    """
 
     def __init__(self, queue: QueueMachine) -> None:
         self._queue = queue
@@ -64,8 +79,8 @@ class Receipts:
         return self._settle(kind, receipt, item, context)
 
     def _receive(self, hold: bytes, topic: bytes, context: failover.Context, *, remove: bool) -> bytes:
-        # The receipt is the consumer's ID, which the queue defines as the log index at which the consumer
-        # registers.
+        # Register a new consumer, and use its ID as the receipt. The queue sets a consumer's ID to the log index
+        # of its registration.
         receipt = number(context.index)
         answer = self._apply_as_consumer(context, receipt, queue_machine.HELLO, hold)
         if read_reply(answer)[0] != DONE:

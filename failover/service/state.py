@@ -40,14 +40,14 @@ from failover.service.receipts import Receipts
 
 DICTIONARY, QUEUE, TOPICS = 1, 2, 3
 ONCE, MANY = 9, 10
-"""The first byte of each kind of command. The `receipts` module uses the values 4 to 8.
+"""The first byte of a command, which identifies the kind of command.
 
-These values are stored in the Raft log and must never change.
+These values are stored in the Raft log and must never change. The `receipts` module uses the values 4 to 8.
 """
 SIZE_MAX = 64 * 1024 * 1024
 """Size limit in bytes for the dictionary, and separately for the queue."""
 TOPICS_SIZE_MAX = 1024 * 1024
-"""Limit on the total size of all topic names, in bytes. Each name counts as its length plus 100 bytes."""
+"""Limit on the total size of all topic names, in bytes, counting 100 bytes of overhead per name."""
 
 _FORMAT = b"failover service 1\n"
 _FRAME_SIZE_MAX = 1024 * 1024
@@ -129,8 +129,8 @@ class ServiceMachine:
     def _apply_one_of_many(self, command: bytes, context: failover.Context) -> bytes:
         """Apply one write of a batch, and return its reply.
 
-        Only dictionary writes may be batched. The queue identifies each item by its log index, and all writes in a
-        batch share one index.
+        Only dictionary writes can be batched. Queue items cannot, because an item's ID is its log index: all items
+        in a batch would get the same ID.
         """
         try:
             inner = read_once_untrusted(command[1:])[1] if command[:1] == number(ONCE, 1) else command
@@ -184,9 +184,9 @@ class ServiceMachine:
 
 
 def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
-    """Concatenate several snapshots after the format header `form`.
+    """Yield the header `form`, followed by the chunks of each snapshot in `parts`.
 
-    Each chunk is prefixed with its length, and a length of zero ends each snapshot.
+    Each chunk is prefixed with its length. A length of zero marks the end of a snapshot.
     """
     yield form
     for chunks in parts:
@@ -197,7 +197,7 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
 
 
 def frames(source: ChunkReader) -> Iterator[bytes]:
-    """Yield the chunks of the next snapshot in a stream that `framed` wrote."""
+    """Read one snapshot from `source` and yield its chunks. The data must be in the format of `framed`."""
     while size := source.number(4):
         source.check(size <= _FRAME_SIZE_MAX, "a chunk exceeds the size limit")
         yield source.take(size)
@@ -207,9 +207,10 @@ def frames(source: ChunkReader) -> Iterator[bytes]:
 
 
 class _PartOfMember:
-    """A proxy that makes a member look as if it ran only the service's dictionary, or only its queue.
+    """A proxy for a member that exposes only the service's dictionary, or only its queue.
 
-    `state` returns the view of that component, and `request` prefixes each command with the byte that selects it.
+    The proxy's `state` is the view of the chosen component. Its `request` method adds a prefix byte that routes
+    each command to that component.
     """
 
     def __init__(self, member: failover.Member, kind: int, name: str) -> None:
@@ -249,32 +250,34 @@ def dictionary_of(member: failover.Member) -> Dictionary[str, bytes]:
 
 
 def queue_of(member: failover.Member, *, hold_s: float = HOLD_S) -> AbstractAsyncContextManager[Queue]:
-    """Return a context manager for the replicated queue of a member that was opened with a `ServiceMachine`.
+    """Return an async context manager that opens the member's replicated queue.
 
-    Items are JSON values. A member can have only one open queue handle at a time. See
-    `failover.machines.use_queue` for `hold_s`. Raises UsageError if the member has a different state machine.
+    Items are JSON values. A member can have only one open `Queue` at a time. If this process is unresponsive for
+    `hold_s` seconds, the items that it holds are redelivered (see `failover.machines.use_queue`).
+
+    Raises UsageError if the member was not opened with a `ServiceMachine`.
     """
     return use_queue(_part(member, QUEUE, "queue"), hold_s=hold_s)
 
 
 def once(key: bytes, command: bytes) -> bytes:
-    """Wrap a command with an idempotency key of 1 to 128 bytes.
+    """Return `command` with an idempotency key of 1 to 128 bytes attached.
 
-    The wrapped command is applied only once, even if it is retried through a different member.
+    The resulting command takes effect only once, even if it is retried through a different member.
     """
     return number(ONCE, 1) + sized(key, 1) + command
 
 
 def many(commands: list[bytes]) -> bytes:
-    """Combine several dictionary writes into one command, in which each write succeeds or fails separately.
+    """Combine several dictionary writes into one batch command.
 
-    The writes may be wrapped with `once`.
+    Each write succeeds or fails separately, and can have its own idempotency key (see `once`).
     """
     return number(MANY, 1) + _sized_parts(commands)
 
 
 def split_batch_reply(answer: bytes) -> list[bytes]:
-    """Split the reply to a `many` command into one reply per write."""
+    """Split the reply to a batch of writes (see `many`) into one reply per write."""
     return _sized_parts_untrusted(answer)
 
 

@@ -1,4 +1,7 @@
-"""State and helpers that all HTTP handlers share: consistent reads, writes, timeouts and error mapping."""
+"""The state and the helper functions that all HTTP handlers share.
+
+The helpers read and write the replicated state, enforce timeouts, and convert library exceptions to HTTP errors.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +29,15 @@ CLUSTER_TIMEOUT_S = 10.0
 This is long enough to cover a failover, which takes a few seconds.
 """
 WAITING_MAX = 64
-"""Maximum number of concurrent event streams and long polls.
+"""Maximum number of event streams and long polls that can be open at the same time.
 
-The number is limited because every change to the replicated state wakes all of them.
+Every change to the replicated state wakes each open stream and poll, so their number must be limited.
 """
 COALESCE_DELAY_S = 0.02
-"""Seconds that a waiting request sleeps after a state change, so that a burst of changes is handled once."""
+"""Seconds that an event stream or long poll sleeps after a change to the state has woken it.
+
+The delay lets it handle a burst of changes in one pass.
+"""
 RETRY_AFTER = ("retry-after", "1")
 
 
@@ -80,9 +86,10 @@ class AppState:
             self.waiting -= 1
 
     async def wait_for(self, hub: Listeners, condition: Callable[[], object]) -> None:
-        """Wait until `condition()` is true, checking it again after the replicated state changes.
+        """Wait until `condition()` is true.
 
-        Raises Closed if the member stops first.
+        The condition is checked again whenever the replicated state has changed. Raises Closed if the member stops
+        during the wait.
         """
         while not condition():
             seen = self.member.state

@@ -2,9 +2,9 @@
 
 A request must carry the bearer token, unless the server listens only on a loopback address.
 
-Loopback alone does not prove that a request comes from the user, because any web page in the user's browser can
-send requests to 127.0.0.1. For a request without a token, the server therefore also checks the headers in which a
-browser reports the page's origin and the host name that it used.
+Even on a loopback address, a request might not come from the user: any web page in the user's browser can send
+requests to 127.0.0.1. The server therefore checks two more things if a request has no token. The request must not
+come from another website, and its Host header must name this computer.
 """
 
 from __future__ import annotations
@@ -71,9 +71,9 @@ class Auth:
         _check_origin(request)
 
     def _has_token(self, request: Request) -> bool:
-        """Return whether the request carries the token, comparing in constant time.
+        """Return whether the request carries the server's token. The comparison takes constant time.
 
-        Raises HttpError for a wrong token, even if the route needs none.
+        Raises HttpError if the request carries a wrong token, even if its route requires no token.
         """
         given = request.headers.get(b"authorization")
         if given is None or self._token is None:
@@ -85,11 +85,13 @@ class Auth:
 
 
 def _check_origin(request: Request) -> None:
-    """Reject cross-site requests from browsers, and requests whose Host header does not name this computer.
+    """Raise HttpError if the request comes from another website or is addressed to a non-local name.
 
-    The Host check prevents DNS rebinding, in which a site points its own name at 127.0.0.1 so that its pages can
-    read the responses. Current browsers send `Sec-Fetch-Site` with every request, and `Origin` with those that
-    modify state.
+    Current browsers reveal where a request comes from. They send `Sec-Fetch-Site` with every request, and `Origin`
+    with every request that modifies state.
+
+    Checking the Host header prevents DNS rebinding. In that attack, a website points its own DNS name at
+    127.0.0.1, so that the browser lets the site's pages read this server's responses.
     """
     headers = request.headers
     host = headers.get(b"host", b"localhost").lower()

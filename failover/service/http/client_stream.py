@@ -15,13 +15,15 @@ A disconnect cannot be detected while reading is paused.
 SLICE_SIZE = 8_192
 """Maximum number of bytes to parse before yielding to the event loop.
 
-The member shares that loop, so a request made of many tiny chunks could otherwise delay its heartbeats.
+The member runs in the same event loop. Without this limit, parsing a request made of many tiny chunks could delay
+the member's heartbeats.
 """
 RESPONSE_PREFIX = b"HTTP/1.1 "
 PROBE_DELAYS_S = (0.002, 0.01, 0.04, 0.2, 0.0)
-"""Seconds to wait after each byte that `ClientStream.is_gone` sends to test whether the client has disconnected.
+"""The pauses, in seconds, between the probe bytes that `ClientStream.is_gone` sends to the client.
 
-A disconnect is detected only if the client's TCP reset arrives within the sum of these delays.
+A disconnected client answers a probe with a TCP reset. The disconnect is detected only if the reset arrives within
+the sum of these pauses.
 """
 
 
@@ -38,7 +40,7 @@ class ClientStream:
         """Number of leading bytes of the next response that `is_gone` has already sent to test the connection."""
         self._is_broken = False
         self.at_eof = False
-        """Whether the client has stopped sending: it has either disconnected or half-closed the connection."""
+        """Whether the client has disconnected or has shut down its sending side of the connection."""
 
     async def read_ahead(self) -> None:
         """Read from the stream until it ends. Must run in the background while the other methods are in use."""
@@ -74,10 +76,11 @@ class ClientStream:
 
     @contextmanager
     def move_on_at_eof(self) -> Iterator[None]:
-        """Cancel the block when the client disconnects or half-closes the connection.
+        """Cancel the `with` block when the client disconnects or half-closes the connection.
 
-        A wait without a time limit must also end on a half-close, because the server could not detect a disconnect
-        that follows it.
+        After a half-close (the client shuts down only its sending side), the server cannot notice a later
+        disconnect by reading. A wait without a time limit must therefore end at the half-close, or it could
+        outlast the client.
         """
         with trio.CancelScope() as self._waiting:
             if self.at_eof:
@@ -87,10 +90,12 @@ class ClientStream:
     async def is_gone(self) -> bool:
         """Return True if the client has certainly disconnected, and so cannot receive the next response.
 
-        A disconnect and a half-close look the same until the server sends data: a closed socket then replies with
-        a TCP reset, which makes the following send fail. All responses start with the same bytes, so once the
-        client has stopped sending, this method sends those bytes one at a time as probes. It probes at most once
-        per response.
+        A client that has stopped sending has either disconnected or only half-closed the connection. The server
+        can tell the two cases apart only by sending data. A disconnected client answers with a TCP reset, which
+        makes the server's next send fail.
+
+        Every response starts with the same bytes, so this method can send those bytes early, one at a time, as
+        probes. It does so at most once per response, and only after the client has stopped sending.
         """
         if self.at_eof and not self._is_broken and not self._probe_bytes_sent:
             try:

@@ -20,11 +20,17 @@ IDLE_TIMEOUT_S = 75.0
 REQUEST_TIMEOUT_S = 10.0
 """Seconds allowed for the rest of a request to arrive after its first bytes."""
 RESPONSE_TIMEOUT_S = 100.0
-"""Seconds allowed for producing and sending a response. Long-polling handlers wait for up to a minute."""
+"""Seconds allowed for producing and sending a response.
+
+The limit must leave room for a long poll, which can wait for up to a minute.
+"""
 EVENT_TIMEOUT_S = 45.0
 """Seconds allowed between two chunks of an event stream. Handlers send one at least every 15 s."""
 LINGER_S = 1.0
-"""Seconds to keep reading after rejecting a request, so that a client that is still sending sees the response."""
+"""Seconds to keep a connection open after rejecting a request, discarding any input.
+
+Closing at once could make a client that is still sending miss the error response.
+"""
 
 _DISCONNECTED = (trio.BrokenResourceError, trio.ClosedResourceError)
 
@@ -63,8 +69,8 @@ class Connection:
                     with suppress(*_DISCONNECTED):
                         await serve()
                     nursery.cancel_scope.cancel()
-                # Switch protocols only now that the background reader has stopped, so that it cannot consume bytes
-                # that are meant for the new protocol.
+                # Switch protocols only after the background reader has stopped. Otherwise the reader could consume
+                # bytes that are meant for the new protocol.
                 if self._takeover is not None:
                     await self._stream.send_all(self._takeover.response)
                     self._set_timeout(math.inf)
@@ -108,9 +114,12 @@ class Connection:
         return not request.is_last
 
     async def _try_to_deliver(self, data: bytes) -> bool:
-        """Send a response, and return False if the client certainly did not receive all of it."""
-        # Extend the connection's timeout beyond that of the send, so that the caller has time to clean up if the
-        # send times out.
+        """Send a response. Return False if the client disconnected or the send timed out.
+
+        A result of True does not prove that the client received the response.
+        """
+        # Give the connection a longer timeout than the send below. If the send times out, the caller then still
+        # has time to clean up.
         self._set_timeout(2 * RESPONSE_TIMEOUT_S)
         with trio.move_on_after(RESPONSE_TIMEOUT_S), suppress(*_DISCONNECTED):
             if not await self._client.is_gone():
@@ -168,8 +177,8 @@ def _serialize(response: Response, *, is_last: bool, without_body: bool = False)
     """Serialize a response. Header values need no escaping, because none of them contains user input."""
     parts = [_head(response.status, response.content_type, int(trio.current_time()))]
     parts += [f"{name}: {value}\r\n".encode("ascii") for name, value in response.headers]
-    # Omit Content-Length for 204 and 304, which never have a body, and for a proxied response that already has the
-    # header.
+    # Add Content-Length, with two exceptions: 204 and 304 responses never have a body, and a proxied response may
+    # already have the header.
     if response.status not in (204, 304) and "content-length" not in dict(response.headers):
         parts.append(b"content-length: %d\r\n" % len(response.body))
     if is_last:
@@ -182,9 +191,10 @@ def _serialize(response: Response, *, is_last: bool, without_body: bool = False)
 
 @lru_cache(maxsize=64)
 def _head(status: int, kind: str, second: int) -> bytes:
-    """Return the status line and the common headers, which forbid caching and content sniffing.
+    """Return the status line and the headers that every response has.
 
-    `second` is only a cache key, which refreshes the Date header once per second.
+    The headers forbid HTTP caching and content sniffing. This function's result is memoized, and `second` (the
+    current time) is only part of the memo key. It makes the Date header change once per second.
     """
     lines = (
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}",

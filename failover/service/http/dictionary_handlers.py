@@ -1,7 +1,8 @@
 """HTTP handlers for `/kv`, the replicated dictionary. Keys are strings and values are bytes.
 
-A value's ETag is the hash that the dictionary's conditional writes compare. `If-Match` therefore becomes a
-condition of the command, and is checked atomically when the write is applied.
+The dictionary supports conditional writes, which take effect only if the key's current value has a given hash. The
+handlers use the same hash as the value's ETag. A request with `If-Match` thus becomes a conditional write, so the
+check and the write are atomic.
 """
 
 from __future__ import annotations
@@ -89,9 +90,10 @@ async def _write(app: AppState, request: Request, key: bytes, value: bytes | Non
 
 
 def _expected(request: Request) -> bytes | None:
-    """Return the hash that the key's current value must have, according to `If-Match` or `If-None-Match`.
+    """Return the hash that the key's current value must have for a conditional write to succeed.
 
-    Returns None if the request has neither header.
+    The hash is derived from the `If-Match` or `If-None-Match` header. Returns None if the request has neither
+    header.
     """
     match, none_match = request.header(b"if-match"), request.header(b"if-none-match")
     if none_match:
@@ -152,9 +154,9 @@ def _scan(tree: Tree[bytes], prefix: bytes, after: bytes = b"") -> Iterable[tupl
 async def _watch(app: AppState, prefix: bytes, *, with_present: bool) -> AsyncGenerator[bytes]:
     """Yield a server-sent event for each change to a key that starts with `prefix`.
 
-    If `with_present` is true, the stream begins with the existing entries. In either case, an event named
-    `present` marks the point at which the changes begin. Changes to a key in quick succession are coalesced into
-    one event with the latest value.
+    The stream has three parts: the existing entries (only if `with_present` is true), a marker event named
+    `present`, and then the changes. If a key changes several times in quick succession, only its latest value is
+    sent.
     """
     seen = app.view.dictionary
     entries = iter(_scan(seen.tree, prefix)) if with_present else iter(())

@@ -1,8 +1,8 @@
-"""Serves one status page for all members, with a reverse proxy through which the page reaches each of them.
+"""Serves one status page that shows all members, and a reverse proxy to those members.
 
-The browser's same-origin policy limits a page to the server that it came from, so this server forwards the page's
-requests, and only to the configured members. It grants no extra access: each member checks the token that the page
-sent.
+The browser's same-origin policy lets the page contact only the server that it was loaded from. This server
+therefore forwards the page's requests to the members, and never to any other address. The proxy grants no extra
+access, because each member still checks the token that the page sent.
 """
 
 from __future__ import annotations
@@ -40,9 +40,10 @@ async def serve_monitor(
         members: The base URL of each member's HTTP server, such as "http://10.0.0.1:7701".
         bind: The address to listen on, as in `serve_http`.
         port: The TCP port to listen on, or 0 for any free port.
-        token: The members' token. The page needs it too; open it as `URL/#token=TOKEN`.
-        start: Called with a member's index in `members` when the user clicks its Start button. If None, the page
-            has no such button.
+        token: The bearer token that the members require. To give the token to the page, open `URL/#token=TOKEN` in
+            the browser.
+        start: Called when the user clicks a member's Start button. The argument is that member's index in
+            `members`. If None, the page has no Start buttons.
         task_status: `url = await nursery.start(serve_monitor, members)` returns the page's URL once the server is
             listening.
 

@@ -140,10 +140,10 @@ async def keep_message(app: AppState, _: Request, path: str) -> Response:
 
 
 async def requeue_expired(app: AppState) -> None:
-    """Requeue messages whose visibility timeout has expired. Runs until cancelled.
+    """Requeue messages that were not acknowledged in time. Runs until cancelled.
 
-    The queue checks its timeouts only when it applies a command, so the host submits one whenever a message is
-    overdue.
+    The queue checks for expired messages only while it applies a command. When a message is overdue, the host
+    therefore submits a command just to trigger that check.
     """
     time_seen, seen_at = 0, trio.current_time()
     while True:
@@ -158,10 +158,10 @@ async def requeue_expired(app: AppState) -> None:
 
 
 async def _receive_message(app: AppState, request: Request, topic: str, command: bytes) -> tuple[int, Reader]:
-    """Receive the oldest message of a topic, waiting for as many seconds as the `wait` query parameter allows.
+    """Take the oldest message of a topic. If there is none, wait for up to `?wait=` seconds.
 
-    Returns the receipt, which identifies this delivery when the client acknowledges it, and a reader for the rest
-    of the reply, which holds the item number and the message.
+    Returns a receipt and a reader. The receipt is the number with which the client later acknowledges the message.
+    The reader holds the message's item number in the queue, followed by the message itself.
     """
     deadline = trio.current_time() + request.number("wait", 0.0, 0.0, WAIT_MAX_S)
     if request.headers.get(b"idempotency-key"):
@@ -212,7 +212,10 @@ def _put(topic: bytes, message: bytes) -> bytes:
 def _with_message(
     start: dict[str, Any], message: bytes, if_undelivered: Callable[[], Awaitable[None]]
 ) -> Response:
-    """Return a JSON response with the fields in `start` plus `message`, which is already encoded as JSON."""
+    """Return a JSON object response that has the fields of `start` and a field named "message".
+
+    The `message` argument must already be encoded as JSON.
+    """
     head = json_response(start).body.rstrip(b"}\n")
     return Response(200, head + b', "message": ' + message + b"}\n", JSON, if_undelivered=if_undelivered)
 

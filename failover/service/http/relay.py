@@ -39,11 +39,12 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Respons
             with request.client.move_on_at_eof():
                 answer = await upstream.response()
             if answer is None:
-                # The client has stopped sending. Half-close the connection to the member too, so that the member
-                # stops waiting and does not hand a queue message to a client that may have disconnected.
+                # The client has stopped sending and may have disconnected. Pass the EOF on to the member. The
+                # member then stops waiting, and does not deliver a queue message that might never reach the
+                # client.
                 if await request.client.is_gone():
                     raise HttpError(502, "the client disconnected before the member responded")
-                with suppress(trio.BrokenResourceError):  # the member may already have responded and closed
+                with suppress(trio.BrokenResourceError):  # the member may have closed the connection already
                     await stream.send_eof()
                 answer = await upstream.response()
         return answer

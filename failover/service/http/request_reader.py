@@ -1,8 +1,10 @@
 """Parses a connection's bytes into complete requests, within size limits and without doing any I/O.
 
-h11 does the parsing, with a new parser for each request. Responses do not go through h11: they have a few fixed
-forms, and the server shares its event loop with the member's heartbeats. An `Upgrade` header changes nothing
-here, so the body of such a request is read like any other (RFC 9110, section 7.8).
+The h11 library does the parsing, with a new parser for each request. This module ignores the `Upgrade` header, so
+it reads the body of an upgrade request like any other body (RFC 9110, section 7.8).
+
+Responses have only a few fixed forms, so the server writes them without h11. That saves time in the event loop,
+which also has to send the member's heartbeats.
 """
 
 from __future__ import annotations
@@ -15,7 +17,10 @@ import h11
 from failover.service.http.messages import HttpError, Request
 
 HEADERS_SIZE_MAX = 16 * 1024
-"""Limit on the combined size of a request's URL and headers, in bytes. Trailers have their own, equal limit."""
+"""Limit on the combined size of a request's URL and headers, in bytes.
+
+The same limit applies separately to the trailers (the headers that follow a chunked body).
+"""
 BODY_SIZE_MAX = 65_536
 """Limit in bytes for the body of a request."""
 
@@ -36,7 +41,7 @@ class RequestReader:
     def _start_request(self) -> None:
         self._parser = h11.Connection(h11.SERVER, max_incomplete_event_size=HEADERS_SIZE_MAX)
         self._raw_head = b""
-        """The raw bytes received for the current request, up to the point at which its headers were parsed."""
+        """The bytes of the current request, collected until its headers have been parsed."""
         self._request: Request | None = None
         """The request whose body is being read."""
         self._body = bytearray()

@@ -34,21 +34,23 @@ async def serve_http(
     stop: Callable[[], None] | None = None,
     task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
-    """Serve a member's HTTP API and status page until cancelled. See docs/reference/http.md for the endpoints.
+    """Serve a member's HTTP API and status page until cancelled.
+
+    See docs/reference/http.md for the endpoints.
 
     Args:
         member: A member that was opened with a `ServiceMachine`.
         bind: The address to listen on: "127.0.0.1" for this computer only, or "0.0.0.0" or "::" for all
             interfaces.
         port: The TCP port to listen on, or 0 for any free port.
-        token: The bearer token, 16 to 256 ASCII characters without spaces. Handing over, removing and stopping
-            members always require it. Unless `bind` is a loopback address, so does everything else except the
-            health probes and the static pages.
+        token: The bearer token, 16 to 256 ASCII characters without spaces. A client always needs the token to
+            transfer the host role, remove a member or stop a member. If `bind` is not a loopback address, every
+            endpoint requires the token, except for the health probes and the static pages.
         stop: Called when a client requests `POST /stop`. If None, that endpoint is disabled.
         task_status: `url = await nursery.start(serve_http, member)` returns the server's URL once it is listening.
 
     Raises:
-        UsageError: The token is invalid or missing, or the member has a different state machine.
+        UsageError: The token is invalid or missing, or the member was not opened with a `ServiceMachine`.
         PortInUse: Another program is using the port.
         BadAddress: The server cannot listen on `bind`, for example because it is not a local address.
     """

@@ -8,10 +8,11 @@ import failover
 
 
 class SharedBarrier:
-    """Batches concurrent calls of `Member.read_barrier`.
+    """Lets concurrent reads share one call of `Member.read_barrier`.
 
-    A read may share only a barrier that starts after the read arrived, never one that was already in flight. A
-    caller that finds no barrier in flight starts one, for itself and for all callers that are waiting.
+    A read cannot share a call that is already in progress, because that call might miss a write that was committed
+    just before the read arrived. The read waits for the next call instead. When no call is in progress, one reader
+    makes a new call on behalf of all waiting readers.
     """
 
     def __init__(self, member: failover.Member) -> None:

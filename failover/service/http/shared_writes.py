@@ -1,8 +1,8 @@
 """Batches concurrent dictionary writes into a single log entry.
 
-An entry costs the host about 0.4 ms of CPU time, almost regardless of its contents. Writes that arrive while an
-entry is in flight therefore share the next one. Each write still succeeds or fails separately and gets its own
-reply.
+Each log entry costs the host about 0.4 ms of CPU time, almost regardless of its contents. While one batch is being
+committed, new writes are therefore collected into the next batch. Each write still succeeds or fails separately
+and gets its own reply.
 """
 
 from __future__ import annotations
