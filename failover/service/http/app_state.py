@@ -144,9 +144,11 @@ def to_http_error(error: failover.FailoverError) -> HttpError:
         case failover.UsageError():
             return HttpError(400, str(error))
         case Full():
-            return HttpError(507, f"{error}; nothing was written; delete keys or consume messages to free space")
+            return HttpError(
+                507, f"{error}, so nothing was written; delete keys or consume messages to free space"
+            )
         case failover.OutcomeUnknown():
-            return HttpError(504, f"{error}; a write with an Idempotency-Key can be retried safely")
+            return HttpError(504, f"{error}; retrying is safe if the write had an Idempotency-Key header")
         case failover.NotHost() | failover.Closed():
             return HttpError(503, str(error), RETRY_AFTER)
         case failover.Refused():

@@ -97,7 +97,8 @@ def _check_origin(request: Request) -> None:
     host = headers.get(b"host", b"localhost").lower()
     if not _is_local_host(host):
         raise HttpError(
-            403, "this server accepts only local requests; address it as localhost, or start it with a token"
+            403,
+            "this server accepts only local requests; use localhost in the URL, or start the server with a token",
         )
     origin = headers.get(b"origin")
     site = headers.get(b"sec-fetch-site", b"none")

@@ -85,7 +85,8 @@ async def _write(app: AppState, request: Request, key: bytes, value: bytes | Non
     _, code, _ = await app.write(command, request)
     if code == UNMET:
         raise HttpError(
-            412, "the key's current value does not match the condition, so nothing was written; read it and retry"
+            412,
+            "the If-Match or If-None-Match condition failed, so nothing was written; read the key again and retry",
         )
 
 

@@ -101,7 +101,8 @@ async def pop_message(app: AppState, request: Request, path: str) -> Response:
             await app.write(_put(_topic(topic), message))
         except failover.FailoverError as error:
             log.error(
-                "a message of topic %r may be lost: its consumer disconnected, and requeuing it failed: %s",
+                "a message from topic %r may be lost: the consumer disconnected, and the message could "
+                "not be requeued: %s",
                 topic,
                 error,
             )
@@ -166,7 +167,9 @@ async def _receive_message(app: AppState, request: Request, topic: str, command:
     deadline = trio.current_time() + request.number("wait", 0.0, 0.0, WAIT_MAX_S)
     if request.headers.get(b"idempotency-key"):
         raise HttpError(
-            400, "Idempotency-Key is not supported for receiving; use `POST` and acknowledge the message instead"
+            400,
+            "Idempotency-Key cannot be used when receiving a message; to retry safely, receive with "
+            "`POST` and then acknowledge the message",
         )
     view = await app.read(request)
     while True:
@@ -194,13 +197,13 @@ async def _receive_message(app: AppState, request: Request, topic: str, command:
 async def _settle(app: AppState, kind: int, path: str) -> Response:
     receipt, _, item = path.partition("-")
     if not all(part.isascii() and part.isdigit() and len(part) < 19 for part in (receipt, item)):
-        raise HttpError(400, "the id must be one that `POST /message/{topic}` returned, such as 4711-4700")
+        raise HttpError(400, "invalid message ID; use the ID from `POST /message/{topic}`, such as 4711-4700")
     _, code, _ = await app.write(settle(kind, int(receipt), int(item)))
     if code == NOT_HELD:
         raise HttpError(
             409,
-            "this ID no longer holds the message: its visibility timeout expired, or it was already "
-            "acknowledged or returned; another consumer may have received it",
+            "this message ID has expired or was already acknowledged or returned; another consumer may "
+            "have received the message since then",
         )
     return json_response({"success": True})
 

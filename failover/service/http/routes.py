@@ -121,7 +121,7 @@ ROUTES = (
         "DELETE",
         "/topic/{topic}",
         queue.forget_topic,
-        "Delete a topic; messages that are already in it can still be received",
+        "Delete a topic; its remaining messages can still be received",
     ),
     Route(
         "PUT",
@@ -142,7 +142,8 @@ ROUTES = (
         "POST",
         "/message/{topic}",
         queue.borrow_message,
-        "Receive the oldest message of a topic; it is redelivered unless it is acknowledged within `hold` seconds",
+        "Receive the oldest message of a topic; the message is redelivered unless acknowledged within "
+        "`hold` seconds",
         query=(WAIT, ("hold", "Visibility timeout in seconds, from 1 to 3600 (default 30)")),
     ),
     Route("POST", "/taken/{id}/done", queue.finish_message, "Acknowledge a received message, which deletes it"),
