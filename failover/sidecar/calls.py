@@ -18,7 +18,10 @@ _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
     "int": ((int,), "an integer"),
     "str": ((str,), "a string"),
 }
-"""Maps each handler parameter annotation to the Python types that it accepts and a description for errors."""
+"""The type annotations that the parameters of a message handler can have.
+
+Each annotation maps to the Python types that it accepts and to a description for error messages.
+"""
 
 Object = Mapping[str, Any]
 

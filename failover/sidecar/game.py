@@ -16,11 +16,12 @@ from failover.sidecar.connections import Connection
 
 NONCE_SIZE = 8
 IN_FLIGHT_MAX = 256
-"""Maximum number of a game's messages that may be awaiting a response at the same time."""
+"""Maximum number of messages from one game that the sidecar has received but not yet answered."""
 ANSWERED: Final = object()
-"""A sentinel that a message handler returns to suppress the usual `answer` message.
+"""A sentinel that a message handler returns so that no `answer` message is sent to the game.
 
-It is used for requests whose response is the `command` message that the game receives after the commit.
+Handlers that submit a command return this value. The game later receives the committed command, which serves as
+the response.
 """
 
 
@@ -30,8 +31,8 @@ class Game:
     def __init__(self, connection: Connection, nonce: bytes) -> None:
         """Wrap a game's connection.
 
-        `nonce` is `NONCE_SIZE` random bytes that distinguish this connection's requests from all others in the
-        Raft log.
+        `nonce` must be `NONCE_SIZE` random bytes. It is stored with each command from this connection, so that the
+        connection can recognize its own commands in the Raft log.
         """
         self.calls: Mapping[str, Call] = {}
         """The handlers for the messages that the game may currently send, keyed by message type."""
@@ -51,7 +52,10 @@ class Game:
                     await self._connection.send(lines)
 
     def tag(self, number: int) -> bytes:
-        """Return the tag that marks a command as this game's request with ID `number`. See `id_of`."""
+        """Return the tag to attach to the command for this game's request with the ID `number`.
+
+        When the command has been committed, `id_of` recovers the request ID from the tag.
+        """
         return self._nonce + number.to_bytes(8, "big")
 
     def id_of(self, tag: bytes) -> int | None:
@@ -85,7 +89,7 @@ class Game:
                     continue
                 self._in_flight += 1
                 nursery.start_soon(self._run_handler, message, call, fields)
-                await trio.lowlevel.checkpoint()  # let the handler start before the next message is read
+                await trio.lowlevel.checkpoint()  # start handlers in the order in which messages arrive
             nursery.cancel_scope.cancel()
 
     async def _run_handler(self, message: Object, call: Call, fields: dict[str, Any]) -> None:
@@ -101,10 +105,10 @@ class Game:
             await self.send({"type": "answer", "id": message["id"], "value": value})
 
     async def send_error(self, message: Any, error: failover.FailoverError) -> None:
-        """Report an error that `message` caused to the game.
+        """Tell the game that handling `message` failed with `error`.
 
-        If `message` has an ID, the error is sent as its `answer`. Otherwise it is sent as a separate `error`
-        message.
+        If `message` has an ID, the game receives an `answer` message with that ID. Otherwise it receives an
+        `error` message.
         """
         fields = {"error": type(error).__name__, "words": str(error)}
         number = message.get("id") if isinstance(message, dict) else None

@@ -50,11 +50,11 @@ class GameWatch:
 
     @property
     def _timeout_s(self) -> float:
-        """Seconds to wait for a game to connect before shutting down.
+        """Return how many seconds the sidecar waits for a game to connect before it shuts down.
 
-        The end of standard input normally means that the parent process has exited. However, the sidecar may have
-        inherited an already closed input from the game's launcher. The first game therefore gets a grace period to
-        connect even if the parent seems to be gone.
+        EOF on standard input normally means that the parent process has exited. But standard input may also have
+        been closed from the start, by the program that launched the game. So even after EOF, the sidecar waits
+        briefly if no game has connected yet.
         """
         if self._had_game:
             return GRACE_S if self._has_parent else 0.0

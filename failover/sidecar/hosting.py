@@ -1,7 +1,8 @@
-"""The code that a sidecar runs while its member is the host (its server function).
+"""Handles the players' requests while the sidecar's member is the host.
 
-By default, requests are proposed as they arrive. If the game set `decides` in its `hello` message, each request is
-forwarded to the game instead, which then proposes or refuses it.
+By default, the sidecar proposes each request for the Raft log as soon as the request arrives. A game can choose to
+approve requests itself, by setting `decides` in its `hello` message. The sidecar then forwards each request to the
+game, and the game proposes or refuses it.
 """
 
 from __future__ import annotations
@@ -18,30 +19,41 @@ from failover.sidecar.session import epoch_text
 from failover.sidecar.state_streamer import BATCH_INTERVAL_S, unreliable_message, value_of
 
 PING_INTERVAL_S = 0.5
-"""Seconds between pings to a host's game that approves requests itself (the `decides` option).
+"""Seconds between the pings that the sidecar sends to its game while the member is the host.
 
-If the game does not reply within `Settings.alive_s`, another member becomes the host.
+Only a game that approves requests itself (the `decides` option) is pinged. If the game does not reply within
+`Settings.alive_s`, another member becomes the host.
 """
 LOG_SIZE_MAX = 64 * 1024 * 1024
 """The host refuses new commands once the commands since the game's last snapshot total this many bytes."""
 
 
 class Hosting:
-    """Performs the host's duties for a sidecar. The same instance is reused each time the member becomes host."""
+    """Handles the players' requests while the sidecar's member is the host.
+
+    The same instance is reused each time the member becomes the host.
+    """
 
     def __init__(self) -> None:
         self.host: failover.Host | None = None
-        """The server function's `Host` handle, or None while this member is not the host."""
+        """The `Host` object that was passed to `serve`, or None while this member is not the host."""
         self._game: Game | None = None
         self._decides = False
         self._first_connected = trio.Event()
-        """Set once the first game has connected and declared whether it approves requests itself."""
+        """Set when a game connects for the first time. Until then, the value of `_decides` is not known."""
         self._pending: dict[int, failover.Request] = {}
-        """Requests that the game has yet to propose or refuse, keyed by the number in their `request` message."""
+        """Players' requests that the game has not yet accepted or refused.
+
+        The key is the number by which the sidecar and the game refer to the request.
+        """
         self._last = 0
 
     def on_connect(self, game: Game, *, decides: bool) -> None:
-        """Record a newly connected game. `decides` is true if the game proposes or refuses each request itself."""
+        """Record that a game has connected.
+
+        If `decides` is true, the game wants to accept or refuse each player's request while this member is the
+        host.
+        """
         self._game, self._decides = game, decides
         self._first_connected.set()
 
@@ -51,11 +63,11 @@ class Hosting:
             await self._forward_request(number)
 
     def on_disconnect(self) -> None:
-        """Record that the game has disconnected. Undecided requests wait for the next connection."""
+        """Record that the game has disconnected. Pending requests are kept until a game connects again."""
         self._game = None
 
     async def serve(self, log: GameLog, host: failover.Host) -> None:
-        """Handle requests while this member is the host. This is the member's server function."""
+        """Handle the players' requests. The library calls this method each time the member becomes the host."""
         self.host = host
         try:
             # Wait for the game before proposing anything, because the game may want to approve each request
@@ -83,18 +95,18 @@ class Hosting:
             self._pending.clear()
 
     def on_pong(self) -> None:
-        """Handle the game's reply to a ping by reporting it as responsive, so that this member stays the host."""
+        """Handle the game's reply to a ping: call `Host.alive`, so that this member stays the host."""
         if self.host is not None and self._decides and self.host.is_running():
             self.host.alive()
 
     def propose(self, epoch: str, body: bytes, number: int | None, tag: bytes) -> None:
-        """Propose a command from the host's game.
+        """Propose a command that the game on the host has sent.
 
-        If `number` is given, the command is the response to that pending request. Otherwise it is the game's own
-        command, and `tag` lets the game recognize it once it is committed.
+        If `number` is given, the command accepts the player's pending request with that number. Otherwise the game
+        issued the command itself, and can use `tag` to recognize the command once it is committed.
 
-        Raises NotHost if this member is no longer the host in `epoch`, or UsageError if an argument is invalid.
-        Nothing is proposed in either case.
+        Raises NotHost if `epoch` does not identify this member's current period as host. Raises UsageError if an
+        argument is invalid. In both cases, nothing is proposed.
         """
         host, request = self._find(epoch, number)
         if request is not None:
@@ -113,7 +125,10 @@ class Hosting:
         del self._pending[number]
 
     def send_unreliable(self, epoch: str, body: bytes, to: Any) -> None:
-        """Send an unreliable message as the host. Raises NotHost if this member is not the host in `epoch`."""
+        """Send an unreliable message as the host.
+
+        Raises NotHost if `epoch` does not identify this member's current period as host.
+        """
         self._find(epoch, None)[0].send_unreliable(body, to)
 
     def _find(self, epoch: str, number: int | None) -> tuple[failover.Host, failover.Request | None]:
@@ -130,7 +145,7 @@ class Hosting:
     async def _forward_request(self, number: int) -> None:
         request = self._pending.get(number)
         if request is None or self.host is None or self._game is None:
-            return  # `resend_pending` sends the request when a game connects
+            return  # if no game is connected, `resend_pending` sends the request later
         try:
             _, body = parts_untrusted(request.body[1:])
         except failover.MalformedBytes:

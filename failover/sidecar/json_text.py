@@ -1,7 +1,7 @@
 """Strict JSON parsing and canonical JSON encoding for the values that games exchange.
 
-Some languages write 1.0 where others write 1. Whole numbers are therefore normalized to integers, so that all
-games in a cluster read the same value and equal values have equal encodings.
+The JSON encoders of some programming languages write 1.0 where others write 1. This module converts such whole
+numbers to integers. As a result, every game reads the same value, and equal values have equal encodings.
 """
 
 from __future__ import annotations
@@ -12,7 +12,10 @@ from typing import Any, NoReturn
 from failover import MalformedBytes
 
 EXACT_MAX = 2**53
-"""The largest float that is normalized to an integer. Above 2**53, floats cannot represent every integer."""
+"""Whole-number floats up to this size, such as 1.0, are converted to integers.
+
+Larger floats are left unchanged, because above 2**53 a float cannot represent every integer.
+"""
 
 
 def read_untrusted(text: bytes) -> Any:

@@ -24,7 +24,7 @@ log = logging.getLogger("failover")
 PROTOCOL = 1
 PATH = "/game"
 CONNECTIONS_MAX = 64
-"""Maximum number of concurrent connections. The status page needs several."""
+"""Maximum number of concurrent connections. Besides the game, each open status page uses several."""
 HELLO_TIMEOUT_S = 10.0
 """Seconds that a new connection has to present the token."""
 PING_TIMEOUT_S = 1.5
@@ -43,10 +43,13 @@ class Listener:
     def __init__(
         self, token: str, on_connect: Callable[[Game, bool], Awaitable[None]], on_disconnect: Callable[[], None]
     ) -> None:
-        """Create a listener that accepts a game only if it presents `token`.
+        """Create a listener that accepts a game only if the game presents `token`.
 
-        `on_connect` is called with each authenticated game and its `decides` flag, which is true if the game
-        approves requests itself while it is the host. `on_disconnect` is called when that game's connection ends.
+        Args:
+            token: The secret that a game must send in its `hello` message.
+            on_connect: Called when a game has authenticated. The second argument is true if the game wants to
+                approve the players' requests while its member is the host.
+            on_disconnect: Called when that game's connection ends.
         """
         self._token = token
         self._on_connect, self._on_disconnect = on_connect, on_disconnect
@@ -119,9 +122,10 @@ class Listener:
                 game.received.set()
 
     async def authenticate(self, game: Game, token: str, connected: trio.CancelScope, *, decides: bool) -> None:
-        """Authenticate a game and make it the connected game. Returns once the game may send other messages.
+        """Check a game's token, and accept the game as the one that this sidecar serves.
 
-        Raises Refused if the token is wrong or another game is still connected.
+        Once this method returns, the game can send messages other than `hello`. Raises Refused if the token is
+        wrong or another game is still connected.
         """
         if not hmac.compare_digest(token.encode("utf-8", "replace"), self._token.encode()):
             raise failover.Refused("invalid token")
@@ -133,9 +137,10 @@ class Listener:
         await self._on_connect(game, decides)
 
     async def _is_alive(self, game: Game) -> bool:
-        """Ping the connected game and return whether it is still alive.
+        """Ping the connected game, and return whether it responded in time.
 
-        An unresponsive game is disconnected, which lets a reloaded browser page replace its old connection.
+        If the game does not respond, its connection is closed. A browser game can then reconnect after a page
+        reload, even if its old connection was left open.
         """
         received = game.received
         with trio.move_on_after(PING_TIMEOUT_S):
@@ -154,10 +159,10 @@ class _Handshake:
         self._listener, self._game, self._hello_scope = listener, game, hello_scope
 
     async def hello(self, token: str, protocol: int = PROTOCOL, decides: bool = False) -> Any:
-        """Authenticate the game with its token.
+        """Handle the `hello` message: check the game's protocol version and token.
 
-        If the sidecar's command line specifies a cluster to open, the response is delayed until the member is
-        open.
+        If the sidecar was told on its command line to create or join a cluster, it responds only after it has done
+        so.
         """
         if protocol != PROTOCOL:
             raise failover.Refused(

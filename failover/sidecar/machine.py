@@ -1,8 +1,11 @@
-"""The sidecar's state machine: a `ServiceMachine`, plus a log of game commands that are opaque to the sidecar.
+"""The sidecar's state machine: a `ServiceMachine`, plus a log of the game's commands.
 
-Each member keeps the latest snapshot from its own game and the commands after it. Games take their snapshots at
-different points, so members may hold different suffixes of the same history. To stay comparable, their digests use
-a hash chain over all commands since the beginning.
+The sidecar does not interpret the game's commands. Each member stores the latest snapshot from its own game, and
+the commands that came after that snapshot.
+
+Games take their snapshots at different times, so the stored data differs from member to member. A hash of that
+data would differ too. To check that they agree, members instead compare a running hash of all commands ever
+applied.
 """
 
 from __future__ import annotations
@@ -19,9 +22,10 @@ from failover.machines.coding import Reader, number, sized
 from failover.service.state import ServiceMachine, ServiceView, framed, frames
 
 COMMAND, DIGEST = 20, 21
-"""The first byte of the two kinds of command that the sidecar adds to those of `failover.service.state`.
+"""The first byte of a game command and of a digest report, respectively.
 
-These values are stored in the Raft log and must never change.
+All other commands belong to `failover.service.state`. These values are stored in the Raft log and must never
+change.
 """
 TAG_SIZE_MAX = 16
 BODY_SIZE_MAX = 65_000
@@ -42,7 +46,7 @@ class GameCommand:
     sender: bytes
     """ID of the member that requested the command, or empty if the host proposed it on its own."""
     tag: bytes
-    """An opaque ID with which the game that sent this command matches it to its pending request."""
+    """An opaque value that lets the sender match the committed command to its pending request."""
     body: bytes
     """The game's payload, encoded as JSON."""
 
@@ -61,12 +65,15 @@ class GameCommand:
 
 
 def command(tag: bytes, body: bytes) -> bytes:
-    """Encode a state machine command that delivers `body` to every game."""
+    """Encode a game command for the Raft log. Once it is committed, every player's game receives `body`."""
     return number(COMMAND, 1) + sized(tag, 1) + body
 
 
 def parts_untrusted(data: bytes) -> tuple[bytes, bytes]:
-    """Parse a `command`, without its first byte, into (tag, body). Raises MalformedBytes if it is invalid."""
+    """Return the tag and the body of a game command.
+
+    `data` is the output of `command()` without its first byte. Raises MalformedBytes if `data` is invalid.
+    """
     reader = Reader(data)
     return reader.sized_untrusted(TAG_SIZE_MAX, 1), reader.rest()
 
@@ -76,7 +83,7 @@ class GameLog:
 
     def __init__(self) -> None:
         self.first = 0
-        """Number of commands that precede `records`, all of which are covered by the game's snapshot."""
+        """Number of commands that the game's snapshot has replaced. `records` holds the later commands."""
         self.records: list[bytes] = []
         self.size = 0
         """Total size of `records` in bytes, plus `ENTRY_COST` for each."""
@@ -112,9 +119,10 @@ class GameLog:
         self._chain = hashlib.blake2b(self._chain + record, digest_size=_HASH_SIZE).digest()
 
     def compact(self, upto: int, index: int, state: tuple[bytes, ...]) -> None:
-        """Replace the first `upto` commands of the history with the game's snapshot `state`.
+        """Store the game's snapshot `state`, and discard the commands that the snapshot includes.
 
-        `index` is the Raft log index of the last command that the snapshot includes.
+        `upto` is the number of included commands, counted from the start of the game. `index` is the Raft log
+        index of the last included command.
         """
         dropped = self.records[: upto - self.first]
         self.size -= sum(map(len, dropped)) + ENTRY_COST * len(dropped)
@@ -122,7 +130,10 @@ class GameLog:
         self.first, self.state, self.state_index = upto, state, index
 
     def snapshot(self) -> Iterator[bytes]:
-        """Serialize the game's snapshot and the later commands, as of this call, as a sequence of chunks."""
+        """Serialize the game's latest snapshot and the commands after it, as a sequence of chunks.
+
+        Commands that are applied after this call do not affect the result.
+        """
         head = self._chain + number(self.first) + number(self.state_index)
         return in_chunks(_parts(head, self.state, tuple(self.records)))
 
@@ -153,10 +164,10 @@ def _parts(head: bytes, state: tuple[bytes, ...], records: tuple[bytes, ...]) ->
 
 
 class DigestComparison:
-    """Collects the state digests that the games report for the latest log index, to detect divergence.
+    """Compares hashes (digests) of the players' game states, to detect games that have diverged.
 
-    The digests do not affect the replicated state, so snapshots omit them. A member that joins late just has fewer
-    to compare.
+    Only the digests for the most recently reported log index are kept. They do not affect the replicated state, so
+    snapshots omit them. A member that joins late therefore misses the earlier reports, which is harmless.
     """
 
     def __init__(self) -> None:
@@ -164,7 +175,10 @@ class DigestComparison:
         self._digests: dict[failover.MemberId, bytes] = {}
 
     def apply(self, data: bytes, context: failover.Context) -> bytes:
-        """Record a game's digest for a log index. A report for a newer index discards the older reports."""
+        """Record the digest that one game has reported for its state at a log index.
+
+        If that index is newer than any reported before, all earlier digests are discarded.
+        """
         index, digest = int.from_bytes(data[:8], "big"), data[8:]
         if index > self.index:
             self.index, self._digests = index, {}
@@ -174,7 +188,7 @@ class DigestComparison:
 
     @property
     def differing(self) -> tuple[failover.MemberId, ...]:
-        """The members whose game reported a different digest than most games did.
+        """The members whose game reported a digest other than the most common one.
 
         If several digests are equally common, the one that was reported first is taken as correct.
         """
@@ -196,7 +210,7 @@ class SidecarMachine:
         self._service = ServiceMachine()
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
-        """Apply a command to the game log, the digest comparison or the service, depending on its first byte."""
+        """Apply a command. Its first byte marks it as a game command, a digest report or a service command."""
         if command[0] == COMMAND:
             return self.game.apply(command[1:], context)
         if command[0] == DIGEST:
@@ -204,9 +218,10 @@ class SidecarMachine:
         return self._service.apply(command, context)
 
     def view(self) -> ServiceView:
-        """Return a view of the embedded service's state.
+        """Return a view of the state of the embedded `ServiceMachine`.
 
-        As a side effect, creating the view wakes the tasks that are waiting for new game commands.
+        Creating the view also notifies the service's change listeners. The sidecar relies on this notification to
+        send new commands to the game.
         """
         return self._service.view()
 

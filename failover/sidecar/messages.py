@@ -33,50 +33,50 @@ class Messages:
     # --- replicated state ---
 
     async def request(self, id: int, body: Any) -> object:  # noqa: A002 - the field's name in the protocol
-        """Submit a command for every game to apply.
+        """Submit `body` as a command, which every player's game then applies.
 
-        No `answer` is sent on success. Instead, the game receives the committed `command` message with the same
-        ID.
+        If the request succeeds, the sidecar sends no `answer` message. Instead, the game receives the committed
+        command in a `command` message whose ID is `id`.
         """
         await self._member.request(command(self._game.tag(id), _encode_body(body, BODY_SIZE_MAX)))
         return ANSWERED
 
     def snapshot(self, index: int, part: str, more: bool = False) -> None:
-        """Accept one part of the game's snapshot, which the sidecar requested at log index `index`.
+        """Receive one part of the snapshot that the sidecar has requested from the game.
 
-        `more` is false for the last part.
+        `index` is the log index that the sidecar's request named. `more` is false for the last part.
         """
         self._streamer.snapshot_part(index, part, more=more)
 
     async def digest(self, index: int, digest: str) -> None:
-        """Accept the digest of the game's state after log index `index`, to compare it with the other games'.
+        """Receive a hash of the game's state as of log index `index`.
 
-        Games with equal states must report equal digests.
+        The hash is compared with the hashes from the other players' games. Equal states must have equal hashes.
         """
         short = hashlib.blake2b(json_text.encode(digest), digest_size=16).digest()
         await self._member.request(number(DIGEST, 1) + number(index) + short)
 
     async def write(self, write: Object, expect: Object | None = None) -> bool:
-        """Atomically write the keys in `write`, provided that all keys in `expect` have the given values.
+        """Update the shared key-value store atomically, and return whether the update took place.
 
-        Returns whether the write took place. In `write`, a null value deletes the key. In `expect`, a null value
-        requires the key to be absent.
+        `write` maps keys to their new values; null deletes a key. `expect` maps keys to the values that they must
+        currently have; null means that the key must not exist. If any expectation fails, nothing is written.
         """
         return await self._session.dictionary.transact(_values(expect or {}), _values(write))
 
     # --- host only ---
 
     def propose(self, epoch: str, body: Any, request: int | None = None, id: int | None = None) -> object:  # noqa: A002
-        """As the host, propose a command for every game to apply.
+        """Propose a command for every player's game to apply. Only the host can send this message.
 
-        If the command is the response to a player's pending request, `request` is that request's number.
+        To accept a player's pending request with this command, set `request` to the number of that request.
         """
         tag = b"" if id is None else self._game.tag(id)
         self._hosting.propose(epoch, _encode_body(body, BODY_SIZE_MAX), request, tag)
         return ANSWERED
 
     def refuse(self, epoch: str, request: int, why: str = "") -> None:
-        """Refuse a pending request, so that it is never applied."""
+        """Refuse the player's request with the number `request`. Only the host can send this message."""
         self._hosting.refuse(epoch, request, why)
 
     # --- unreliable messages ---
@@ -84,7 +84,8 @@ class Messages:
     def send(self, body: Any, to: str = "all", epoch: str | None = None) -> None:
         """Send an unreliable message. `to` is "all" (every other member), "host" or a member ID.
 
-        If `epoch` is given, the message is sent in this member's role as the host.
+        To send the message as the host rather than as a player, pass the `epoch` from the latest `become_host`
+        message.
         """
         text = json_text.encode(body)
         receiver: Any = to if to in ("all", "host") else _parse_member_id(to)
@@ -102,8 +103,8 @@ class Messages:
     async def short_code(self, uses: int = 1, valid_s: float = 600.0, listed: str = "") -> str:
         """Create and return a short code with which players on this LAN can join.
 
-        If `listed` is not empty, the game is also advertised under that title, so that the `games` message finds
-        it.
+        If `listed` is not empty, the game is also advertised on the LAN, with `listed` as its title. Other players
+        can then find the game by sending a `games` message.
         """
         return await self._member.short_code(uses=uses, valid_s=valid_s, listed=listed)
 
@@ -136,13 +137,13 @@ class Messages:
         await self._member.hand_over(_parse_member_id(to) if to else None)
 
     def loss(self) -> Mapping[str, Any]:
-        """Report which commands might be lost if this member continued without a quorum (`continue_alone`)."""
+        """Report which commands might be lost if the game sent `continue_alone` now."""
         return _loss(self._member.loss())
 
     async def continue_alone(self, accept_loss: bool = False) -> Mapping[str, Any]:
-        """Force this member to continue without the others after the quorum has been lost.
+        """Make this member the cluster's only member, so that the game can continue after losing its quorum.
 
-        Returns a report of the commands that may have been lost.
+        Returns a report of the commands that might have been lost.
         """
         return _loss(await self._member.continue_alone(accept_loss=accept_loss))
 

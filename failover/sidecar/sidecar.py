@@ -104,15 +104,16 @@ class Sidecar:
     async def _open_from_options(self) -> None:
         """Open the member at startup if the command-line options identify a cluster.
 
-        If that fails, wait briefly for a game to connect and receive the error, and then raise it.
+        If opening fails, the error is raised after a short delay. The delay gives a game time to connect and
+        receive the error.
         """
         options = self._options
         try:
             if options.opens_at_startup:
                 await self.open(options.ticket, options.name, create=options.create)
         except failover.StorageMissing:
-            # The storage file is left over from a failed attempt to join and contains no cluster, so wait for the
-            # game to send an `open` message.
+            # The storage file contains no cluster, because it is left over from a failed attempt to join. Wait for
+            # the game to send an `open` message.
             pass
         except failover.FailoverError as error:
             self._failure = error
@@ -148,10 +149,10 @@ class Sidecar:
         create: bool,
         task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     ) -> None:
-        """Open the member and run it until it leaves the cluster.
+        """Open the member, and run it until it leaves the cluster.
 
-        If another member has forced the cluster to continue without this one (`Superseded`), reopen the member so
-        that it rejoins.
+        If another member has called `continue_alone`, this member stops with `Superseded`. It is then reopened, so
+        that it rejoins the cluster.
         """
         with open_log() as logs:
             while True:
@@ -254,7 +255,7 @@ class Lobby:
         await self._sidecar.open(ticket, name, create=create or found)
 
     async def games(self, within_s: float = 1.0) -> Any:
-        """Return the games that are listed on this LAN."""
+        """Search the LAN for `within_s` seconds, and return the games that are advertised there."""
         found = await failover.listed_games(within_s=within_s)
         return [{"title": each.title, "code": each.code, "address": each.address} for each in found]
 

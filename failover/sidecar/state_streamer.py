@@ -1,7 +1,11 @@
 """Streams the replicated state to the connected game.
 
-The game receives its last snapshot and the commands after it, changes to the shared key-value store, cluster
-events and unreliable messages.
+The game receives:
+
+- The latest snapshot of the game state, and the commands that follow it.
+- Changes to the shared key-value store.
+- Cluster events.
+- Unreliable messages from other players.
 """
 
 from __future__ import annotations
@@ -35,12 +39,12 @@ SNAPSHOT_AFTER, SNAPSHOT_AFTER_SIZE = 4_096, 1024 * 1024
 Both are counted since the game's last snapshot, and reaching either one triggers the request.
 """
 COMPARE_EVERY = 256
-"""Number of commands between two comparisons of the games' state digests."""
+"""The players' games compare hashes of their states each time this many commands have been applied."""
 STATE_SIZE_MAX = 64 * 1024 * 1024
 BATCH_INTERVAL_S = 0.005
 """Seconds between batches of unreliable messages, so that messages from many players share one write."""
 POLL_INTERVAL_S = 0.5
-"""Seconds between polls of the member list and its connection states."""
+"""Seconds between checks for changes to the list of members or to which members are connected."""
 
 
 class StateStreamer:
@@ -53,18 +57,24 @@ class StateStreamer:
         self._wakeup = trio.Event()
         self._restores = -1
         self._sent_count = 0
-        """Number of commands that the game has received, including those that its snapshot covers."""
+        """Number of commands that the game's state includes, whether sent one by one or as part of a snapshot."""
         self._index = 0
         """Raft log index of the last command that the game has received."""
         self._tree: Tree[bytes] = Tree()
-        """The contents that the game's copy of the dictionary will have once all of `_changes` has been sent."""
+        """The version of the dictionary that is being sent to the game.
+
+        The game's copy will match this version once all changes in `_changes` have been sent.
+        """
         self._changes: Iterator[tuple[bytes, bytes | None, bytes | None]] = iter(())
         self._differing: tuple[failover.MemberId, ...] = ()
         self._is_current = False
         """Whether this member has applied everything that was committed before the game connected."""
         self._is_ready = False
         self._pending_snapshot: tuple[int, int] | None = None
-        """The command count and log index of the snapshot requested from the game, or None if none is pending."""
+        """The position (number of commands, log index) at which the game was asked for a snapshot.
+
+        None if the sidecar is not waiting for a snapshot.
+        """
         self._parts: list[bytes] = []
 
     def wake(self) -> None:
@@ -111,10 +121,10 @@ class StateStreamer:
                 yield {"type": "diverged", "index": index, "members": to_json_value(differing)}
 
     def _restored(self) -> Iterator[Object]:
-        """Yield the `restore` messages that carry the last snapshot, if the game needs to load it.
+        """Yield the latest snapshot as `restore` messages, or nothing if the game does not need it.
 
-        That is the case when the game has just connected, or when this member has installed a snapshot from the
-        host.
+        The game needs the snapshot when it has just connected, and after this member has installed a snapshot from
+        the host.
         """
         log = self._log
         if self._restores == log.restores:
@@ -171,7 +181,10 @@ class StateStreamer:
             yield {"type": "keys", "keys": found}
 
     def snapshot_part(self, index: int, part: str, *, more: bool) -> None:
-        """Accept one part of the requested snapshot, and compact the game's log after the last part."""
+        """Receive one part of the snapshot that was requested from the game.
+
+        After the last part, the snapshot is stored and the commands that it includes are discarded.
+        """
         if self._pending_snapshot is None or self._pending_snapshot[1] != index:
             raise failover.UsageError(f"no snapshot was requested at index {index}")
         self._parts.append(part.encode())
@@ -183,8 +196,8 @@ class StateStreamer:
             self._pending_snapshot = None
 
     async def _wait_until_current(self) -> None:
-        # Ignore `Closed`: if the member stops during the wait, the sidecar handles its `Stopped` event, for
-        # example by rejoining.
+        # `Closed` means that the member stopped during the wait. It can be ignored here, because the sidecar
+        # reacts to the member's `Stopped` event elsewhere, for example by rejoining.
         with suppress(failover.Closed):
             await self._session.member.read_barrier()
             self._is_current = True
@@ -226,9 +239,9 @@ def unreliable_message(item: failover.Unreliable) -> Object:
 
 
 def value_of(text: bytes) -> Any:
-    """Decode a stored value as JSON, or return it as a string if it is not valid JSON.
+    """Decode a stored value as JSON. If the value is not valid JSON, return its text as a string.
 
-    Programs other than the game, such as HTTP clients, may write values that are not JSON.
+    Invalid JSON can come from programs other than the game, such as HTTP clients.
     """
     try:
         return json_text.read_untrusted(text)

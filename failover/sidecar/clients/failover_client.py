@@ -19,8 +19,8 @@ Message = dict[str, Any]
 class SidecarError(Exception):
     """Raised when a sidecar operation fails.
 
-    If `error` is "OutcomeUnknown", the operation may still have taken effect. With any other error, it had no
-    effect.
+    If the `error` attribute is "OutcomeUnknown", the operation might still have taken effect. Any other value
+    means that the operation had no effect.
     """
 
     def __init__(self, error: str, words: str) -> None:
@@ -30,14 +30,18 @@ class SidecarError(Exception):
 
 
 class SidecarGame:
-    """The base class for your game. Override the methods in the first section and call those in the second."""
+    """The base class for your game.
+
+    Override `restore` and `apply`, and optionally `snapshot`, `digest`, `decide` and `on_message`. Call the other
+    public methods to communicate with the sidecar.
+    """
 
     # --- Methods to override. `restore` and `apply` are called in the same order in every player's game ---
 
     def restore(self, state: Any) -> None:
-        """Replace the game state with `state`, which `snapshot` returned in this or another player's game.
+        """Replace the game state with `state`. If `state` is None, reset the game to its initial state.
 
-        If `state` is None, reset the game to its initial state.
+        `state` is a value that `snapshot` returned earlier, possibly on another player's computer.
         """
 
     def apply(self, command: Message) -> Any:
@@ -49,27 +53,33 @@ class SidecarGame:
     def snapshot(self) -> Any:
         """Return the whole game state as JSON data, so that the sidecar can discard older commands.
 
-        A game that has no more than a few thousand commands does not need to override this method.
+        You do not need to override this method if a whole match takes at most a few thousand commands.
         """
         return NotImplemented
 
     def digest(self) -> str | None:
-        """Return a checksum of the game state, as a string that is the same in all games with the same state.
+        """Return a checksum of the game state. Equal states must give equal strings.
 
-        Overriding this method is optional. If the players' checksums differ, the sidecar sends a `diverged`
-        message.
+        Overriding this method is optional. If the players' checksums differ, the sidecar sends the game a
+        `diverged` message.
         """
         return None
 
     def decide(self, request: Message) -> None:
-        """Propose or refuse a player's request. Called on the host only, if `start` was given `decides=True`."""
+        """Decide on a player's request, by sending the sidecar a `propose` or a `refuse` message.
+
+        This method is called only on the host, and only if you passed `decides=True` to `start`.
+        """
 
     def on_message(self, message: Message) -> None:
-        """Handle a sidecar message that has no method of its own, such as `ready`, `host_changed` or `closed`."""
+        """Handle any other message from the sidecar, such as `ready`, `host_changed` or `closed`.
+
+        Messages that are passed to a dedicated method, such as `apply`, do not arrive here.
+        """
         self.hear(message)
 
     def hear(self, message: Message) -> None:
-        """Former name of `on_message`, kept for existing games."""
+        """The old name of `on_message`. Games that override this method still work."""
 
     # --- Methods and fields for your game to use ---
 
@@ -92,7 +102,10 @@ class SidecarGame:
         self._restore_parts: list[str] = []
 
     async def start(self, *arguments: str, program: Sequence[str] = ("failover",), decides: bool = False) -> None:
-        """Start a sidecar with arguments such as "--create", "--name", "ada", and connect to it."""
+        """Start a sidecar process and connect to it.
+
+        `arguments` are the sidecar's command-line arguments, as in `start("--create", "--name", "ada")`.
+        """
         pipe = asyncio.subprocess.PIPE
         command = (*program, "sidecar", *arguments)
         self._process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe)
@@ -110,11 +123,14 @@ class SidecarGame:
         await self.ask("hello", token=token, decides=decides)
 
     async def request(self, body: Any) -> Any:
-        """Submit a command for every player's game to apply, and return what this game's `apply` returned."""
+        """Submit `body` as a command, which every player's game then applies.
+
+        Returns the value that this game's `apply` method returned for the command.
+        """
         return await self.ask("request", body=body)
 
     async def ask(self, kind: str, **fields: Any) -> Any:
-        """Send a message to the sidecar and return its response."""
+        """Send the sidecar a message of type `kind`, and return the sidecar's response."""
         self._last_message_id += 1
         number = self._last_message_id
         answer = self._pending_responses[number] = asyncio.get_running_loop().create_future()
@@ -188,10 +204,10 @@ class SidecarGame:
             self.on_message(message)
 
     def _apply(self, message: Message) -> None:
-        """Call `apply` for a command, and pass the result to the request that is waiting for it, if any.
+        """Call `apply` for a command. If this game sent the command, pass the result to the waiting call.
 
-        `apply` is deterministic, so an exception occurs in every player's game alike. All games therefore
-        continue, and the sender's request fails with the error.
+        If `apply` raises an exception, the game keeps running and the sender's request fails. The games stay
+        consistent, because `apply` is deterministic and so raises the same exception in each game.
         """
         value = None
         try:
