@@ -137,7 +137,9 @@ class Hosting:
         Raises NotHost if this member is not the host in `epoch`, or UsageError if the request is unknown.
         """
         if self.host is None or epoch != epoch_text(self.host.epoch):
-            raise failover.NotHost("this member is not the host in the given epoch; the message had no effect")
+            raise failover.NotHost(
+                "this member is not the host, or the message's epoch is out of date; the message had no effect"
+            )
         if number is not None and number not in self._pending:
             raise failover.UsageError(f"request {number} is unknown or has already been decided")
         return self.host, None if number is None else self._pending[number]

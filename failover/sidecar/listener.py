@@ -166,8 +166,8 @@ class _Handshake:
         """
         if protocol != PROTOCOL:
             raise failover.Refused(
-                f"this sidecar uses protocol version {PROTOCOL}, but the client uses {protocol}; update "
-                "the older one"
+                f"this sidecar uses protocol version {PROTOCOL}, but the client uses version {protocol}; "
+                "update whichever program is older"
             )
         await self._listener.authenticate(self._game, token, self._hello_scope, decides=decides)
         return {"protocol": PROTOCOL}

@@ -137,7 +137,7 @@ class Sidecar:
 
     def end(self) -> None:
         """Shut the sidecar down. If its member is the host, the host role first passes to another member."""
-        self._watch.end("the game requested it")
+        self._watch.end("the game requested a shutdown")
 
     # --- the member ---
 
