@@ -26,9 +26,10 @@ _KINDS: dict[object, tuple[tuple[type, ...], str]] = {
 class Settings:
     """Timeouts, limits and options of a member. All members of a cluster should use the same settings.
 
-    `Settings()` suits games on any network, including Wi-Fi and the internet. `Settings.wired()` replaces an
-    unresponsive host sooner on a wired LAN, and `Settings.steady()` is for services. Invalid values raise
-    `BadSettings`.
+    The defaults suit games on any network, including Wi-Fi and the internet. On a wired LAN, use
+    `Settings.wired()` to replace an unresponsive host sooner. For long-running services, use `Settings.steady()`.
+
+    The constructor raises `BadSettings` if a value is invalid.
     """
 
     timing: Timing = field(default_factory=Timing)
@@ -39,18 +40,18 @@ class Settings:
     When the time is up, the request raises `OutcomeUnknown`, or `NotHost` if it was never sent to a host.
     """
     serve_hang_s: float = 5.0
-    """How long the server function may leave a waiting request unread, in seconds.
+    """How long a request may wait for the host's `serve` function to read it, in seconds.
 
-    After that, the host hands its role to another member. A host also loses its role if the game blocks the
-    member's thread for longer than this.
+    If a request waits longer, the host hands its role to another member. The host also loses its role if the game
+    blocks the member's thread for this long.
     """
     alive_s: float = 2.0
-    """The longest time allowed between the server function's calls to `host.alive()`, in seconds.
+    """The longest time allowed between two calls to `host.alive()`, in seconds.
 
-    The limit applies only after the first call.
+    The limit applies only after the host's `serve` function has called `host.alive()` for the first time.
     """
     serve_back_off_s: float = 10.0
-    """How long a member is deprioritized in elections after its server function fails, in seconds.
+    """How long elections favor other members after this member's `serve` function fails, in seconds.
 
     The time doubles with each failure, up to 300 seconds.
     """
@@ -63,8 +64,10 @@ class Settings:
     reads: str = "lease"
     """How `read_barrier` rules out stale reads: "lease" or "quorum".
 
-    "lease" relies on the host's lease, which needs no extra round trip but assumes that clock rates are accurate
-    to within 10%. "quorum" has a quorum of voters confirm each read, and assumes nothing about clocks.
+    With "lease", the host relies on its lease: a period during which no other member can be elected. This needs no
+    extra round trip, but assumes that clock rates are accurate to within 10%.
+
+    With "quorum", the host asks a quorum of voters to confirm each read. This assumes nothing about clocks.
     """
     unreliable_peer_bytes_per_s: int = 64_000
     """The rate limit for unreliable messages to each other member, in bytes per second.
@@ -79,10 +82,11 @@ class Settings:
     """
 
     rejoins: bool = True
-    """Whether a member that has lost its quorum automatically switches to a fork of its cluster that has a host.
+    """Whether this member automatically rejoins a cluster that has continued without it.
 
-    This applies when the member finds a generation (branch of the cluster's history) that was forked from its own
-    with `continue_alone`. If false, the application decides whether to switch, by calling `Member.rejoin`.
+    When another member calls `continue_alone`, the cluster's history forks. This setting applies when this member
+    has lost its quorum and finds such a fork that has a host. If the setting is false, the member switches to the
+    fork only when the application calls `Member.rejoin`.
     """
     lan_discovery: bool = True
     """Whether a member that cannot reach the other members searches for them on the LAN with mDNS.
@@ -92,9 +96,9 @@ class Settings:
     exit_notice: bool = True
     """Whether a watchdog process notifies the other members when this process dies.
 
-    The notice lets them elect a new host without waiting for the election timeout. Turn it off if the server
-    function starts child processes that could keep acting as the host after this process has died. Members may use
-    different values.
+    The other members can then elect a new host without waiting for the election timeout. Turn this setting off if
+    your `serve` function starts child processes that could keep doing the host's work after this process has died.
+    Members may use different values.
     """
     net: NetSettings = field(default_factory=NetSettings)
     """Network diagnostics and fault injection; see `NetSettings`."""
@@ -121,10 +125,10 @@ class Settings:
 
     @classmethod
     def wired(cls) -> Settings:
-        """Return settings for idle computers on a wired LAN. An unresponsive host is replaced after 75 ms.
+        """Return settings for lightly loaded computers on a wired LAN.
 
-        With these settings, any stall longer than 30 ms causes a host migration, so they are unsuitable for Wi-Fi.
-        Heartbeats are sent five times as often as with the default settings.
+        An unresponsive host is replaced after 75 ms, and heartbeats are sent five times as often as by default.
+        Any stall longer than 30 ms causes a host migration, so do not use these settings on Wi-Fi.
         """
         return cls(timing=Timing(heartbeat_s=0.020, promise_s=0.075))
 
@@ -138,12 +142,17 @@ class Settings:
 
     @classmethod
     def steady(cls) -> Settings:
-        """Return settings for services and busy computers: no stall shorter than a second causes a host migration.
+        """Return settings for services and busy computers, which avoid unnecessary host migrations.
 
-        In return, detecting a crash takes up to two seconds. Fast crash detection (`exit_notice`) is off, because
-        work that a service started may outlive its process. A healthy host never hands over to a better-suited
-        member. The cluster keeps three voters, so any two of three computers can start it, regardless of which
-        computer was stopped last; one computer alone cannot keep it running.
+        A stall shorter than a second never causes a host migration. The price is that detecting a crash takes up
+        to two seconds. A healthy host also keeps its role even if another member is better suited.
+
+        Fast crash detection (`exit_notice`) is off, because work that a service has started can outlive the
+        service's process.
+
+        The cluster keeps three voters even while some are offline. Any two of three computers can therefore
+        restart the cluster, regardless of which computer was stopped last. One computer alone cannot keep the
+        cluster running.
         """
         return cls(
             timing=Timing(

@@ -1,8 +1,11 @@
-"""Deterministic random numbers, seeded from a command's log index, its timestamp and the epoch of its host.
+"""Deterministic random numbers for state machines.
 
-These numbers are meant for games among friends: a host running modified code can choose the timestamp, and
-therefore the numbers. Tamper-proof randomness needs a seed from every player; see docs/explanation/hexhold.md for
-an example.
+The seed is derived from the command's log index, its timestamp, and the host's epoch (the ID of one period as
+host).
+
+These numbers are meant for games among friends. A host that runs modified code can choose the timestamp, and so
+control the numbers. Tamper-proof randomness needs a seed from every player; see docs/explanation/hexhold.md for an
+example.
 """
 
 from __future__ import annotations

@@ -34,7 +34,10 @@ MEMBERS_MAX = 28
 The limit exists because the whole Raft membership must fit in the single datagram that announces a snapshot.
 """
 DEPARTED_MAX = 64
-"""How many members that have left or were removed are remembered. They can never rejoin under the same id."""
+"""The maximum length of `ClusterInfo.departed`, the list of members that left or were removed.
+
+A member on that list cannot rejoin under the same id.
+"""
 INVITES_MAX = 64
 """The maximum number of stored invites.
 
@@ -42,12 +45,12 @@ At the limit, a new invite replaces an invite that is used up, or the oldest inv
 """
 
 ANCESTORS_MAX = 8
-"""How many earlier generations (history branches that this one was forked from) are remembered.
+"""The maximum length of `ClusterInfo.ancestors`, which records past forks of the cluster's history.
 
-The newest ones are kept.
+When the list is full, the oldest entry is dropped.
 """
 FORMER_MAX = 16
-"""How many of the members that were left behind by `continue_alone` are remembered, so that they can rejoin."""
+"""The maximum size of `ClusterInfo.former`, which holds the members that `continue_alone` excluded."""
 
 ADMITTED, DONE = b"admitted", b"done"
 
@@ -68,11 +71,17 @@ class ClusterInfo:
     departed: tuple[MemberId, ...] = ()
     """The members that most recently left the cluster or were removed from it, oldest first."""
     are_new_secrets_due: bool = False
-    """Whether the shared secrets must be rotated, because a member that has left knows their newest version."""
+    """Whether the cluster's shared secrets must be replaced, because a former member still knows them."""
     ancestors: tuple[Ancestor, ...] = ()
-    """The generations (branches of the cluster's history) from which the current one was forked, newest first."""
+    """The earlier branches of the cluster's history, newest first.
+
+    Each call of `continue_alone` starts a new branch (a generation) and adds the previous branch to this list.
+    """
     former: Mapping[MemberId, MemberInfo] = field(default_factory=dict)
-    """Members left behind when `continue_alone` forked the cluster. They may rejoin without an invite."""
+    """The members that were excluded when another member called `continue_alone`.
+
+    They are allowed to rejoin without an invite.
+    """
     version: int = 1
     """The version of the game rules that is in effect."""
     level: int = FEATURE_LEVEL
@@ -96,10 +105,10 @@ class ClusterInfo:
         )
 
     def admits(self, action: Admit, unix_now: float) -> bool:
-        """Return whether the member named in `action` may be admitted.
+        """Return whether the member named in `action` is allowed to join.
 
-        A new member needs an open invite. A current member does not, and neither does a member that was left
-        behind by `continue_alone`.
+        A new member needs an open invite. No invite is needed for a current member, or for one that was excluded
+        when another member called `continue_alone`.
         """
         if action.info.member in self.members or action.info.member in self.former:
             return True
@@ -112,13 +121,13 @@ class ClusterInfo:
         return info.name if info is not None else ""
 
     def after(self, action: SystemAction) -> tuple[ClusterInfo, bytes]:
-        """Apply a committed library action, such as admitting a member or opening an invite.
+        """Apply a committed change to the cluster's metadata, such as admitting a member.
 
-        Returns the new metadata, and the reply for the member that requested the action.
+        Returns a pair: the new metadata, and the reply for the member that requested the change.
         """
         match action:
             case OpenInvite():
-                if action.invite in self.invites:  # a duplicate request must not reset the number of uses left
+                if action.invite in self.invites:  # already open; opening it again would reset its use count
                     return self, DONE
                 return replace(self, invites=self._invites_with_free_slot() | {action.invite: action}), DONE
             case CloseInvite():
@@ -135,8 +144,8 @@ class ClusterInfo:
                 return replace(self, members=self.members | {action.info.member: action.info.sanitized()}), DONE
 
             case UpgradeVersion():
-                # Check again what all members support, because a member may have restarted with an older program
-                # since the host proposed this upgrade.
+                # A member may have restarted with an older program since the host proposed this upgrade. Upgrade
+                # only as far as all members support now.
                 known = self.supported_by_all()
                 version = max(self.version, min(action.version, known.version))
                 return replace(self, version=version, level=max(self.level, min(action.level, known.level))), DONE
@@ -154,7 +163,7 @@ class ClusterInfo:
         return UpgradeVersion(max(self.version, version), max(self.level, level))
 
     def after_fork(self, record: NewGeneration) -> ClusterInfo:
-        """Return the metadata after a member has called `continue_alone`, which makes it the only member."""
+        """Return the metadata after a member has called `continue_alone` and become the only member."""
         stayed = {member: info for member, info in self.members.items() if member != record.founder}
         former = {**_without(self.former, record.founder), **stayed}
         return replace(
@@ -180,10 +189,10 @@ class ClusterInfo:
         )
 
     def _after_rotating(self, secrets: Secrets) -> ClusterInfo:
-        """Return the metadata with the new shared secrets, or unchanged if no rotation is due.
+        """Return the metadata with the new shared secrets, or unchanged if new secrets are not needed.
 
-        Two successive hosts may both propose new secrets after the same member leaves. Only the first proposal
-        counts.
+        After a member leaves, both the host and its successor might propose new secrets. The first proposal is
+        applied, and the second is ignored.
         """
         if not self.are_new_secrets_due or secrets.version != self.secrets[0].version + 1:
             return self
@@ -199,13 +208,13 @@ class ClusterInfo:
     def _after_admitting(self, action: Admit) -> tuple[ClusterInfo, bytes]:
         if action.info.member in self.members:
             return self, ADMITTED
-        # The admission must not fail here: the host has checked the invite, and this log entry has already added
-        # the member to the Raft membership.
+        # Do not check the invite again; the host checked it before appending this log entry. It is too late to
+        # refuse anyway, because the entry has already added the member to Raft's membership.
         members, invites = self.members | {action.info.member: action.info.sanitized()}, self.invites
         former = _without(self.former, action.info.member)
         if (invite := invites.get(action.invite)) is not None:
-            # Keep the invite even if it is now used up, so that the joiner can retry with it if the response is
-            # lost.
+            # Keep the invite even if it is now used up. If the host's response is lost, the joining member retries
+            # with the same invite.
             invites = invites | {action.invite: replace(invite, uses=max(0, invite.uses - 1))}
         return replace(self, members=members, invites=invites, former=former), ADMITTED
 
@@ -219,9 +228,15 @@ class Invite:
     """An open invite, as returned by `Member.invites`."""
 
     id: bytes
-    """The invite's 16-byte id, for `Member.close_invite`. It is not secret, because it is not enough to join."""
+    """The invite's 16-byte id, which you can pass to `Member.close_invite`.
+
+    The id is not secret, because the id alone does not let anyone join.
+    """
     fingerprint: str
-    """Eight hex digits that identify the invite. `failover ticket` prints the same digits for its ticket."""
+    """Eight hex digits that identify the invite.
+
+    To match a ticket to its invite, compare them with the digits that `failover ticket` prints for the ticket.
+    """
     uses: int
     """How many more members can join with this invite."""
     expires_at: int

@@ -1,11 +1,15 @@
-"""Deduplication tables that make requests apply exactly once. Both are part of the replicated state.
+"""Two tables that ensure that a retried request is applied only once.
 
-`ClientSessions` deduplicates retries within one run of a process. Each member numbers its requests and
-acknowledges the replies that it has received. A duplicate of an applied request gets the cached reply. A request
-that is already acknowledged, or that comes from an earlier run of the process, is ignored. This follows section
-6.3 of the Raft dissertation, but discards replies on acknowledgment instead of expiring sessions.
+Both tables are part of the replicated state.
 
-`IdempotencyTable` deduplicates requests that carry a key, even across restarts.
+`ClientSessions` detects retries within one run of a member's process. Each member numbers its requests, and
+acknowledges the replies that it has received. If a request was already applied, a retry gets the cached reply. A
+request is ignored if its reply was already acknowledged, or if it comes from an earlier run of the process. The
+design follows section 6.3 of the Raft dissertation, except that sessions do not expire. Instead, each reply is
+discarded once it is acknowledged.
+
+`IdempotencyTable` detects retries even after the sender has restarted, but only for requests that carry an
+idempotency key.
 """
 
 from __future__ import annotations
@@ -21,9 +25,10 @@ from failover.state.log_records import Caller, IdempotencyKey
 OUTSTANDING_MAX = 64
 """The most requests that one member may have in flight."""
 WINDOW = 2 * OUTSTANDING_MAX
-"""The deduplication window: how far a request's number may be ahead of its sender's oldest unacknowledged one.
+"""How many consecutive request numbers are accepted from one member at a time.
 
-The window also limits the cached replies per member, to 8 MiB if every reply has the maximum size of 64 KiB.
+The range starts at the oldest request whose reply the member has not acknowledged. It also limits the number of
+cached replies. Even at the maximum size of 64 KiB per reply, one member's replies take at most 8 MiB.
 """
 
 
@@ -35,23 +40,28 @@ class _Session:
 
 
 class ClientSessions:
-    """Deduplicates retried requests, by tracking each member's latest session (one run of its process).
+    """Detects retried requests, so that each request is applied only once.
 
-    For each session, the table caches the replies that the member has not yet acknowledged.
+    A session is one run of a member's process. The table tracks each member's latest session, and caches the
+    replies that the member has not yet acknowledged in that session.
     """
 
     def __init__(self) -> None:
         self._sessions: dict[MemberId, _Session] = {}
 
     def is_new(self, caller: Caller) -> bool:
-        """Return whether a request should be applied: it is not a duplicate, and its number is within `WINDOW`."""
+        """Return whether the request identified by `caller` should be applied.
+
+        It should not be applied if it is a duplicate, or if its number is too far ahead (see `WINDOW`).
+        """
         session = self._sessions.get(caller.member)
         if session is None or caller.session > session.session:
             return True
         if caller.session < session.session or caller.number < session.answered_below:
             return False
-        # The request may acknowledge more replies than this table has recorded, because refused and abandoned
-        # requests never reach the log. Use the higher of the two values.
+        # Each request carries its sender's `answered_below`, but this table learns the value only from requests
+        # that reach the log. Refused and abandoned requests never do, so the stored value can lag behind. Use the
+        # higher value.
         below = max(session.answered_below, caller.answered_below)
         return caller.number not in session.replies and caller.number < below + WINDOW
 
@@ -63,7 +73,10 @@ class ClientSessions:
         return session.replies.get(caller.number)
 
     def add(self, caller: Caller, reply: bytes) -> None:
-        """Cache the reply to an applied request, and discard the replies that the caller has acknowledged."""
+        """Cache the reply to a request that was just applied.
+
+        The request also says which earlier replies its sender no longer needs. Those replies are discarded.
+        """
         session = self._sessions.get(caller.member)
         if session is None or session.session < caller.session:
             session = self._sessions[caller.member] = _Session(caller.session)
@@ -74,7 +87,7 @@ class ClientSessions:
                 del session.replies[number]
 
     def newest_session(self, member: MemberId) -> int:
-        """Return the latest session number in which a request from `member` was applied, or 0 if none was."""
+        """Return the session number of the last applied request from `member`, or 0 if there is none."""
         session = self._sessions.get(member)
         return session.session if session is not None else 0
 
@@ -94,8 +107,8 @@ class ClientSessions:
     ) -> None:
         """Replace the table with the output of `dump`.
 
-        If `with_replies` is false, the request numbers are kept but the cached replies are discarded. A witness
-        uses this, because it never replies to requests.
+        If `with_replies` is false, only the request numbers are loaded, without the cached replies. A witness (a
+        member that only votes) needs no replies, because it never answers requests.
         """
         self._sessions = {
             member: _Session(session, below, {n: reply if with_replies else b"" for n, reply in replies})
@@ -106,7 +119,8 @@ class ClientSessions:
 KEYS_MAX = 256
 """The maximum number of idempotency keys that are remembered for each member.
 
-It is four times the limit on requests in flight, so the keys that a restarted member retries are still known.
+After a restart, a member may retry the requests that it had in flight. This limit is four times `OUTSTANDING_MAX`,
+so the table still holds the keys of those requests.
 """
 KEPT_BYTES_MAX = 4 * 1024 * 1024
 """The size limit of the idempotency table for all members together, including keys, replies and overhead."""
@@ -124,7 +138,10 @@ class KeyStatus(Enum):
     MISUSED = "misused"
     """The key was already used for a request with a different body."""
     UNKNOWN = "unknown"
-    """The key is no greater than a key that was evicted from the table, so its request may have been applied."""
+    """The key is too old for the table to tell whether its request was applied.
+
+    The table has evicted this key or a newer one.
+    """
 
 
 @immutable
@@ -163,13 +180,19 @@ def digest_of(body: bytes) -> bytes:
 
 
 class IdempotencyTable:
-    """A bounded cache of the replies to requests with idempotency keys. It outlives restarts of the requester.
+    """A bounded cache of the replies to requests that have idempotency keys.
 
-    Each member's keys increase (see `Member.new_key`). For each member, the table keeps the greatest keys with
-    their replies, and remembers the greatest key that it has evicted. An unknown key that is greater than that
-    evicted key is certainly new. Any other unknown key may belong to a request that was already applied, so the
-    request is not applied. RIFL (SOSP 2015) orders a client's requests for the same reason. In contrast, tables
-    that expire keys by time, as payment APIs do, would run an old request twice.
+    The replies stay cached even if the requesting member restarts.
+
+    Each new key from a member is greater than its earlier keys (see `Member.new_key`). The table evicts a member's
+    smallest key first, and remembers the greatest key that it has evicted. That is enough to handle a key that is
+    not in the table:
+
+    - If the key is greater than every evicted key, it is certainly new, and its request is applied.
+    - Otherwise, the request might have been applied before its key was evicted. The request is not applied.
+
+    RIFL (SOSP 2015) orders a client's requests for the same reason. Payment APIs expire keys after a fixed time
+    instead, so they apply a very late retry a second time.
     """
 
     def __init__(self) -> None:
@@ -182,7 +205,7 @@ class IdempotencyTable:
         return self._size
 
     def status(self, member: MemberId, idempotency_key: IdempotencyKey) -> KeyStatus:
-        """Return whether `member` has used this idempotency key before and, if so, with the same request body."""
+        """Look up one of `member`'s idempotency keys. See `KeyStatus` for the possible results."""
         keys = self._members.get(member)
         if keys is None:
             return KeyStatus.NEW
@@ -198,8 +221,8 @@ class IdempotencyTable:
     def add(self, member: MemberId, idempotency_key: IdempotencyKey, reply: bytes) -> None:
         """Cache the reply to a newly applied request, and evict old idempotency keys if a limit is exceeded.
 
-        When the table as a whole is too large, the member that uses the most space loses its smallest key. A
-        member that floods the table therefore evicts only its own keys.
+        If the whole table is too large, it evicts the oldest key of the member that uses the most space. A member
+        that floods the table with requests therefore loses only its own keys.
         """
         keys = self._members.setdefault(member, _Keys())
         self._size += keys.add(idempotency_key.key, _CachedReply(idempotency_key.asked, reply))

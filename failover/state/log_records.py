@@ -1,7 +1,9 @@
 """The types of record that log entries contain, and their encoding.
 
-Raft treats an entry's command as opaque bytes; this module defines their meaning. The host makes every decision
-before it appends a record, so that all members apply the record identically.
+To Raft, the content of a log entry is opaque bytes. This module defines what the bytes mean.
+
+A record holds the outcome of a decision that the host has already made. Applying the record needs no further
+decision, so it has the same effect on every member.
 """
 
 from __future__ import annotations
@@ -28,17 +30,18 @@ USES_MAX = 64
 LIFETIME_MAX_S = 2**62
 """The maximum lifetime of an invite, in seconds.
 
-It is chosen so that the current time plus the lifetime still fits in a signed 64-bit integer.
+The limit ensures that the expiry time (the current time plus the lifetime) fits in a signed 64-bit integer.
 """
 TERMS_MAX = 8
-"""The maximum number of Raft terms in `Ancestor.terms`, which summarizes the log up to a fork in the history."""
+"""The maximum length of `Ancestor.terms`: how many Raft terms are recorded when the history forks."""
 FEATURE_LEVEL = 1
-"""The feature level of this library: a number that increases when new kinds of log record are added.
+"""This library's feature level: the version number of its log format.
 
-`MIN_LEVEL` gives the level that each kind of record and action requires.
+The number increases when a release adds new kinds of log record. `MIN_LEVEL` lists the level that introduced each
+kind.
 """
 VERSION_MAX = 65_535
-"""The maximum value of a game rules version, and also of a library feature level."""
+"""The upper limit for two version numbers: that of the game's rules, and `FEATURE_LEVEL`."""
 ADDRESS_SIZE_MAX = names.TEXT_SIZE_MAX
 """The maximum length of an address string, in characters.
 
@@ -97,7 +100,8 @@ class MemberInfo:
 class Founding:
     """The first record in the log, which creates the cluster.
 
-    The cluster starts at the newest rules version and feature level that its creator supports.
+    The cluster starts with the newest versions of the game rules and of the log format that its first member
+    supports.
     """
 
     cluster: ClusterId
@@ -116,24 +120,24 @@ class TermEnd:
 
 @immutable
 class Ancestor:
-    """An earlier generation (branch of the cluster's history), and the log position where it was forked."""
+    """An earlier branch of the cluster's history, and the point at which `continue_alone` forked from it."""
 
     generation: Generation
     index: LogIndex
-    """The index of the last log entry that this ancestor and the branch forked from it have in common."""
+    """The index of the last log entry before the fork. Both branches share the log up to this index."""
     terms: Annotated[tuple[TermEnd, ...], MaxSize(TERMS_MAX)]
-    """Where each of the most recent Raft terms ends in the log before the fork, newest first.
+    """The last log index of each recent Raft term before the fork, newest term first.
 
-    This is enough to compare logs, because two logs with the same term at an index are identical up to that index
-    (Raft paper, section 5.3).
+    These indexes give the term of each recent entry, which is enough to check whether another log matches this
+    one. If two logs have the same term at an index, they are identical up to that index (Raft paper, section 5.3).
     """
 
 
 @immutable
 class NewGeneration:
-    """The log record with which `continue_alone` starts a new generation (branch of the cluster's history).
+    """The log record that `continue_alone` writes to start a new branch of the cluster's history.
 
-    The log entry that contains this record also makes `founder` the only member of the cluster.
+    Such a branch is called a generation. The same log entry makes `founder` the only member of the cluster.
     """
 
     generation: Generation
@@ -145,7 +149,8 @@ class NewGeneration:
 class Caller:
     """Identifies the request that produced a log record.
 
-    At most one record is applied for each combination of `member`, `session` and `number`.
+    A retried request can produce several records with the same `member`, `session` and `number`. At most one of
+    those records is applied.
     """
 
     member: MemberId
@@ -154,7 +159,10 @@ class Caller:
     number: int
     """The request's sequence number within the session, starting at 1."""
     answered_below: int
-    """The sender no longer needs the replies to requests numbered below this, so they need not stay cached."""
+    """The sender no longer needs the reply to any request with a lower number than this value.
+
+    Those replies can be dropped from the cache.
+    """
 
 
 @immutable
@@ -170,7 +178,10 @@ class AppCommand:
 
 @immutable
 class IdempotencyKey:
-    """A request's idempotency key and body hash, which identify the request even after its sender restarts."""
+    """An idempotency key and a hash of the request's body.
+
+    Together, they let the cluster recognize a retried request even after the sender has restarted.
+    """
 
     key: RequestKey
     """The idempotency key, as chosen by the sender of the request."""
@@ -208,9 +219,11 @@ class OpenInvite:
 class OpenInviteFor:
     """Asks the host to open an invite that expires after a given number of seconds.
 
-    The request gives a duration instead of an expiry time because the requester's clock may be hours off. The host
-    converts the request to an `OpenInvite`, so this class never appears in the log and needs no entry in
-    `MIN_LEVEL`. Hosts with an older library refuse the request.
+    The request gives a duration instead of an expiry time, because the requester's clock may be wrong by hours.
+    The host converts the request to an `OpenInvite`, using its own clock. This class therefore never appears in
+    the log, and needs no entry in `MIN_LEVEL`.
+
+    A host that runs an older version of the library refuses the request.
     """
 
     invite: Key
@@ -250,24 +263,25 @@ class AdmitWitness(Admit):
 
 @immutable
 class RemoveMember:
-    """Removes a member from the cluster, and marks the shared secrets for rotation.
+    """Removes a member from the cluster, and records that the shared secrets must be replaced.
 
-    The same log entry changes the Raft membership. The new secrets come in a later entry, so that the departing
-    member cannot read them: a departing voter still receives this entry, because the membership change needs its
-    vote.
+    The same log entry changes the Raft membership. A departing voter still receives that entry, because the
+    membership change needs its vote. The new secrets are therefore sent in a later entry, which the departing
+    member does not receive.
     """
 
     member: MemberId
     is_removal: bool = False
-    """True if the member is being removed by another member, rather than leaving voluntarily.
+    """True if another member requested the removal; false if the member is leaving voluntarily.
 
-    A removal also closes all invites, because the removed member knows their secrets. The host sets this field.
+    The host sets this field. If it is true, all invites are closed as well, because the removed member knows the
+    secret of each invite.
     """
 
 
 @immutable
 class UpdateAddresses:
-    """Updates a member's metadata after its addresses or its program's versions have changed."""
+    """Updates the addresses and the supported versions that the cluster has on record for a member."""
 
     info: MemberInfo
 
@@ -284,9 +298,9 @@ class NewSecrets:
 
 @immutable
 class UpgradeVersion:
-    """Upgrades the cluster's game rules version and library feature level.
+    """Upgrades the cluster to newer versions of the game rules and of the library's log format.
 
-    When this action is applied, both values are capped at what all members support at that point.
+    If some member supports only a lower version when this action is applied, the upgrade stops at that version.
     """
 
     version: Version
@@ -307,9 +321,9 @@ class SystemCommand:
 
 RECORDS = Codec({1: Founding, 2: AppCommand, 3: SystemCommand, 4: NewGeneration, 5: KeyedCommand})
 
-# The host can propose tens of thousands of commands of its own in a burst, so those commands use a fixed layout
-# that is encoded without the CBOR library. The layout is still valid CBOR: the array `[2, time_us, null, body]`,
-# with an 8-byte time and a 2-byte body length.
+# The host can propose tens of thousands of its own commands in a burst. For speed, those commands are packed with
+# `struct` instead of the CBOR library. The result is still valid CBOR: the array `[2, time_us, null, body]`, with
+# 8 bytes for the time and 2 bytes for the length of the body.
 _HOST_COMMAND = struct.Struct(">3sQ2sH")
 _BEFORE_TIME, _BEFORE_LENGTH = b"\x84\x02\x1b", b"\xf6\x59"
 _HEADER_SIZE = _HOST_COMMAND.size
@@ -337,11 +351,13 @@ def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
 
 
 def is_app_command(record: bytes) -> bool:
-    """Return True if the first two bytes of `record` show that it is an `AppCommand`, without decoding it.
+    """Return True if `record` is certainly an `AppCommand`, judging only by its first two bytes.
 
-    Such a record is a short CBOR array whose first item is 2. A result of False is inconclusive, because CBOR has
-    longer encodings of the same value. This shortcut matters because nearly all records in a long log are
-    application commands, and decoding each takes 3 microseconds.
+    An `AppCommand` is a short CBOR array whose first item is 2. False does not rule out an `AppCommand`, because
+    CBOR also allows longer encodings of the same array.
+
+    This check saves the 3 microseconds that decoding a record takes. The savings add up, because nearly all
+    records in a long log are application commands.
     """
     return record[1:2] == b"\x02" and record[0] >> 3 in (0b10000, 0b10001, 0b10010)
 
@@ -362,7 +378,8 @@ ACTIONS = Codec(
 REQUESTED_ACTIONS = Codec({**ACTIONS.kinds, 1_000: OpenInviteFor})
 """The codec for the actions that a member can request from the host.
 
-Kinds numbered 1,000 and above never appear in the log: the host first converts them to another action.
+An action with a type number of 1,000 or more exists only in requests. The host converts it to a different action
+before writing it to the log.
 """
 
 MIN_LEVEL: Mapping[type, int] = {
@@ -380,9 +397,10 @@ MIN_LEVEL: Mapping[type, int] = {
     KeyedCommand: 1,
     AdmitWitness: 1,
 }
-"""The library feature level that introduced each kind of log record and action.
+"""Maps each type of log record and action to the `FEATURE_LEVEL` that introduced the type.
 
-The host never appends a kind to the log before the cluster has reached that kind's level. To add a kind, increment
-`FEATURE_LEVEL` (unless it has been incremented since the last release) and list the kind here. Never change an
-existing number.
+The host does not write a type to the log until the cluster has upgraded to the level listed here.
+
+To add a type, increment `FEATURE_LEVEL` and list the type with the new level. Increment the level only once per
+release. Never change the level of an existing type.
 """

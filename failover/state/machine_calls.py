@@ -1,7 +1,9 @@
-"""Guards calls into the application's state machine: wraps its exceptions and times its snapshot chunks.
+"""Error handling and timing for calls into the application's state machine.
 
-If the state machine raises an exception, the member stops with an error that names the method and the log index. A
-snapshot chunk that is slow to produce stalls the member's main loop, so the library logs a warning, once.
+If the state machine raises an exception, the member stops with an error that names the method and the log index.
+
+The member's main loop is blocked while the state machine produces a snapshot chunk. If that takes too long, the
+library logs a warning, but only the first time.
 """
 
 from __future__ import annotations
@@ -17,9 +19,10 @@ from failover.ids import LogIndex
 log = logging.getLogger("failover")
 
 CHUNK_BUDGET_S = 0.005
-"""How long `StateMachine.snapshot` may take to produce one chunk, in seconds.
+"""How long `StateMachine.snapshot` should take at most to produce one chunk, in seconds.
 
-The budget is short enough not to delay heartbeats that are sent every 20 ms.
+The member cannot send heartbeats during that time. The limit is well below 20 ms, the heartbeat interval of
+`Settings.wired()`.
 """
 SLOW_CHUNKS_TO_WARN = 5
 """Warn after this many consecutive snapshot chunks have exceeded `CHUNK_BUDGET_S`.
@@ -29,7 +32,7 @@ Fewer slow chunks could just mean that the computer is busy.
 VERY_SLOW_CHUNK_S = 0.05
 """Warn if producing a single snapshot chunk takes longer than this many seconds.
 
-A stall of this length uses up most of the host's lease if the lease is configured to be short.
+With short timeouts, one such stall can almost make the host lose its role.
 """
 
 
@@ -47,9 +50,9 @@ class wrap_machine_errors:  # noqa: N801  # used like a function
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        # Let the library's own errors, such as a storage failure, pass through, because they are not the state
-        # machine's fault. MalformedBytes is wrapped, though: here it comes from the state machine parsing its own
-        # data.
+        # The library's own errors, such as a storage failure, are not the state machine's fault, so they propagate
+        # unchanged. MalformedBytes is the exception to this rule. Here it means that the state machine failed to
+        # parse its own data.
         is_ours = isinstance(error, FailoverError) and not isinstance(error, MalformedBytes)
         if isinstance(error, Exception) and not is_ours:
             raise MachineFailed(self._method, self._index, f"{type(error).__name__}: {error}") from error
@@ -81,7 +84,10 @@ class ChunkTimer:
 
     @property
     def slow_ms(self) -> float:
-        """How long the slowest snapshot chunk took, in milliseconds; 0 unless a warning has been logged."""
+        """The time that the slowest snapshot chunk took, in milliseconds.
+
+        The value is 0 until chunks have been slow enough to trigger the warning.
+        """
         return self._longest_s * 1_000 if self._is_slow else 0.0
 
     @contextmanager

@@ -1,34 +1,33 @@
 """Applies committed log entries to one member's copy of the replicated state.
 
-Raft decides the order of the entries, and the `Replica` gives them their meaning. It does no I/O and reads no
-clock. Its state depends only on the log, so all members have the same state at the same index. That state has four
-parts:
+Raft decides the order of the entries, and `Replica` interprets them. `Replica` does no I/O and reads no clock. Its
+state depends only on the log, so all members have the same state at the same index. That state has four parts:
 
 - The application's state machine.
-- `ClusterInfo`: member names and addresses, invites, secrets, the rules version and the feature level.
+- `ClusterInfo`: member names and addresses, invites, secrets, and the versions of the game rules and log format.
 - The deduplication tables, `ClientSessions` and `IdempotencyTable`.
-- Cluster time: the greatest timestamp applied so far, so it never goes backward.
+- Cluster time: the greatest timestamp applied so far. This time never goes backward.
 
-Applying an entry. An entry holds at most one record (see `log_records`). `Founding` and `NewGeneration` set up the
-cluster metadata. An application command goes to `StateMachine.apply`, and a system command to `ClusterInfo.after`.
-When a system command raises the rules version, the state machine's `migrate` runs at that same index on every
-member.
+Applying an entry: An entry holds at most one record (see `log_records`). `Founding` and `NewGeneration` records
+set up the cluster metadata. An application command goes to `StateMachine.apply`, and a system command goes to
+`ClusterInfo.after`. When a system command upgrades the game rules, every member calls the state machine's
+`migrate` method at that command's index.
 
-Duplicates. A member retries its requests after a host migration, so one request can be in the log twice. Raft does
-not prevent that. Instead, the replica applies the first copy, caches the reply, and returns the cached reply for
-later copies. The tables are replicated, so every member skips the same entries.
+Duplicates: A member retries its requests after a host migration, so Raft can commit the same request twice. The
+replica applies the first copy and caches the reply. For later copies, it only returns the cached reply. The
+deduplication tables are replicated, so every member skips the same entries.
 
-Views. The member calls `refresh_view` after each batch of entries. Other threads read only the resulting immutable
-view, and never touch the state machine.
+Views: After each batch of entries, the member calls `refresh_view` to get an immutable view of the state. Other
+threads read only that view, and never touch the state machine.
 
-Snapshots. A snapshot contains all four parts, so restoring it is equivalent to applying the log up to its index.
-Nothing here is durable by itself: a restarted member restores its latest snapshot and applies the later entries
-again.
+Snapshots: A snapshot contains all four parts of the state, so restoring it is equivalent to applying the log up to
+its index. The replica itself writes nothing to disk. After a restart, the member restores its latest snapshot and
+applies the later entries again.
 
-Failures. A committed entry cannot be skipped without diverging from the other members. If the state machine raises
-(`MachineFailed`), or the log needs a newer program (`WrongVersion`), the member must therefore stop. A
-deterministic failure stops every member that applies the entry. The log is intact, so a fixed program can resume
-from it.
+Failures: A member that skipped a committed entry would diverge from the other members, so a member must stop if it
+cannot apply an entry. That happens if the state machine raises an exception (`MachineFailed`), or if the entry
+needs a newer program (`WrongVersion`). A deterministic failure stops every member that applies the entry. The log
+stays intact, so the members can resume once the program has been fixed.
 """
 
 from __future__ import annotations
@@ -71,7 +70,7 @@ class Replica:
         self.is_witness = isinstance(machine, WitnessMachine)
         """Whether this member is a witness, which keeps no application state."""
         self.versions = versions.versions_of(machine, level)
-        """The game rules versions and the library feature level that this program supports."""
+        """The versions of the game rules and of the library's log format that this program supports."""
         self.kinds = versions.kinds_of(level)
         self.client_sessions = ClientSessions()
         self.idempotency_table = IdempotencyTable()
@@ -79,28 +78,35 @@ class Replica:
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
         self.only_evictions_since_rotation = False
-        """True if every member that has left since the last rotation of the secrets was evicted by the host.
+        """True if members have left since the shared secrets were last replaced, but only by eviction.
 
-        The host evicts an absent member to free a slot for a joiner, and does not rotate the secrets afterward. If
-        it did, the secrets held by tickets and by offline members would soon all be obsolete.
+        In an eviction, the host removes an offline member to make room for a new one. The host does not replace
+        the secrets after an eviction. Otherwise, the secrets would change so often that tickets and offline
+        members would soon hold only obsolete ones.
         """
         self.applied_index = LogIndex(0)
         self._epoch = Epoch(NO_GENERATION, Term(0))
-        """The epoch of the host that proposed the last applied command. It is cached because it rarely changes."""
+        """The epoch (ID of a period as host) in which the last applied command was proposed.
+
+        The epoch rarely changes, so this object is reused from one command to the next.
+        """
         self._cached_digest: tuple[LogIndex, bytes] | None = None
         with wrap_machine_errors("view", self.applied_index):
             self.view: object = machine.view()
 
     def apply(self, entry: Entry, record: object = None) -> bytes | None:
-        """Apply a committed log entry. If the entry has already been decoded, pass the result as `record`.
+        """Apply a committed log entry.
+
+        If the caller has already decoded the entry, it can pass the decoded value as `record`.
 
         Returns:
-            The reply for the member that sent the request. A duplicate request gets the original reply and changes
-            nothing. None means that there is no reply: the entry is not a command, or its sender is gone.
+            The reply for the member that sent the request. A duplicate request changes nothing and gets the
+            original reply. None means that there is no reply, for example because the entry is not a command or
+            its sender has left the cluster.
 
         Raises:
             ApplyFailed: The state machine raised an exception, so this member must stop.
-            WrongVersion: The rest of the log needs a newer program, so this member must stop.
+            WrongVersion: Only a newer program can apply the log from here on, so this member must stop.
         """
         self.applied_index = entry.index
         if record is None and entry.command:
@@ -145,7 +151,7 @@ class Replica:
     def knows_invite(self, invite: bytes) -> bool:
         """Return whether the invite with this id is still stored, even if it is used up or has expired.
 
-        An invite is stored from when it is opened until it is closed or evicted to make room for a newer one.
+        An invite is deleted only when it is closed, or when its slot is needed for a newer invite.
         """
         return self.cluster_info is not None and invite in self.cluster_info.invites
 
@@ -188,7 +194,8 @@ class Replica:
         self.time_us, self.cluster_info = tables.time_us, tables.cluster_info
         self.client_sessions.load(tables.sessions, with_replies=not self.is_witness)
         self.idempotency_table.load(tables.keys)
-        # Snapshots do not include this flag. False is the safe value, because it lets the host rotate the secrets.
+        # Snapshots do not include this flag, so reset it. True could make the host skip a necessary replacement of
+        # the shared secrets. False causes at worst an unnecessary one.
         self.only_evictions_since_rotation = False
         self.applied_index, self._cached_digest = index, None
         self.refresh_view()
@@ -196,8 +203,9 @@ class Replica:
     def _apply_once(self, entry: Entry, record: AppCommand | KeyedCommand | SystemCommand) -> bytes | None:
         caller = record.caller
         is_new = caller is not None and self._is_member(caller) and self.client_sessions.is_new(caller)
-        # Skip a duplicate request, unless its entry changes the membership. Raft adopts a new membership as soon
-        # as the entry is appended, so `cluster_info` must be updated to match, even for a duplicate.
+        # Skip a duplicate request, unless its entry changes the membership. Raft does not check for duplicates,
+        # and has already adopted the new membership. Such an entry must be applied so that `cluster_info` lists
+        # the same members as Raft.
         if caller is not None and not is_new and entry.membership is None:
             return self.client_sessions.reply(caller) if self._is_member(caller) else None
         reply: bytes | None
@@ -215,8 +223,9 @@ class Replica:
         """Apply a command that has an idempotency key. If the key was used before, return the cached reply."""
         member, idempotency_key = record.caller.member, record.mark
         status = self.idempotency_table.status(member, idempotency_key)
-        # Do not apply the command. If this returns None instead of a reply, the sender retries, and the host then
-        # reports that the key was misused or is too old.
+        # If the key is not new, do not apply the command. A true duplicate gets the cached reply. A key that is
+        # too old, or was used for a different request, gets no reply. The sender then retries, and the host
+        # answers the retry with an error.
         if status is not KeyStatus.NEW:
             return self.idempotency_table.reply(member, idempotency_key.key) if status is KeyStatus.DONE else None
         reply = self._apply_to_machine(entry, record)
@@ -226,7 +235,8 @@ class Replica:
     def _is_member(self, caller: Caller) -> bool:
         """Return whether the sender of a request is still a member of the cluster.
 
-        Once a member has left, its deduplication records are discarded, so its requests must not be applied.
+        Requests from a former member must not be applied. Its deduplication records have been discarded, so a
+        duplicate could no longer be detected.
         """
         assert self.cluster_info is not None
         return caller.member in self.cluster_info.members

@@ -19,14 +19,20 @@ LENGTH_SIZE = 4
 BYTES_PER_STEP = 256 * 1024
 """While encoding a snapshot, let the main loop run each time this many bytes have been encoded."""
 ITEMS_PER_STEP = 200
-"""While encoding a snapshot, let the main loop run after this many values, which take about 1 ms to encode."""
+"""While encoding a snapshot, let the main loop run each time this many values have been encoded.
+
+Encoding this many values takes about 1 ms.
+"""
 
 
 def framed(tables: list[Any], first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
-    """Yield a snapshot's chunks: the library's encoded tables, prefixed by their length, then the game's data.
+    """Yield the chunks of a complete snapshot.
 
-    `first` and `rest` are the state machine's chunks. While the tables are being encoded, this yields empty chunks
-    to let the main loop run.
+    A snapshot consists of the length of the encoded `tables`, the encoded `tables`, and the state machine's data.
+    `first` is the first chunk of that data, and `rest` yields the remaining chunks.
+
+    Encoding the tables can take a while. Meanwhile, this generator yields empty chunks so that the main loop can
+    run.
     """
     blocks: list[bytes] = []
     block, items = bytearray(), 0

@@ -1,7 +1,9 @@
-"""Converts the library's part of a snapshot (cluster metadata and deduplication tables) to and from plain values.
+"""Converts the library's part of a snapshot to and from plain values.
 
-A snapshot comes from disk or from another member, so these tables are validated like a network message: if any
-value has the wrong type or is out of bounds, the whole snapshot is rejected. `Replica` interprets the tables.
+That part consists of the cluster metadata and the deduplication tables. `Replica` interprets the decoded values.
+
+A snapshot comes from disk or from another member, so it is validated as strictly as a network message. If any
+value has the wrong type or is out of bounds, the whole snapshot is rejected.
 """
 
 from __future__ import annotations
@@ -30,10 +32,10 @@ from failover.state.log_records import (
 )
 
 VERSION_AT, LEVEL_AT = 9, 10
-"""The positions of the game rules version and the library feature level in a snapshot's cluster metadata.
+"""The positions of the fields `version` and `level` in a snapshot's array of cluster metadata.
 
-They must never change, so that an older program can report a version mismatch even if it cannot parse the rest of
-the snapshot.
+These positions must never change. An older program reads the two fields to report a version mismatch, even if it
+cannot parse the rest of the snapshot.
 """
 
 Sessions = tuple[tuple[MemberId, int, int, tuple[tuple[int, bytes], ...]], ...]

@@ -40,7 +40,8 @@ class Context:
     version: int = 1
     """The version of the game rules under which to apply the command.
 
-    A command gets the same version whenever the log is replayed, even after later upgrades.
+    This value is fixed for each command. If the log is replayed after an upgrade, old commands still get the old
+    version.
     """
     _random: Chance | None = field(default=None, init=False, repr=False, compare=False)
 
@@ -66,26 +67,28 @@ class StateMachine(Protocol[View]):
     The library calls all methods from the member's thread. Other threads read only the value that `view` returns.
 
     If a method raises an exception, the member stops with `MachineFailed`, which names the method and the log
-    index. A deterministic failure stops every member that applies the command, so report an invalid command in the
-    reply instead of raising.
+    index. Every member applies the same commands, so one bad command can stop all members. Report an invalid
+    command in the reply instead of raising an exception.
 
     To change the rules while players still have storage files from an older version, define these optional
     attributes (see docs/how-to/change-the-rules.md):
 
-    - `version: int`: the newest rules version that this class supports, from 1 to 65,535. Defaults to 1.
-    - `oldest_version: int`: the oldest version that it supports. Defaults to `version`. The constructor must
-      create the initial state of this version.
-    - `migrate(version: int) -> None`: converts the state from `version - 1` to `version`. It must be
-      deterministic. Every member calls it at the same log index, once per version, when the cluster upgrades or is
-      created at a version above `oldest_version`.
+    - `version: int`: the newest version of the rules that this class supports, from 1 to 65,535. Defaults to 1.
+    - `oldest_version: int`: the oldest version that this class supports. Defaults to `version`. The constructor
+      must create the initial state in the format of `oldest_version`.
+    - `migrate(version: int) -> None`: converts the state from `version - 1` to `version`, deterministically. When
+      the cluster upgrades, every member calls this method at the same log index, once for each new version. The
+      method is also called when a cluster is created with a version above `oldest_version`.
     """
 
     def apply(self, command: bytes, context: Context) -> bytes:
         """Apply one command to the state, and return the reply for its sender.
 
-        The result must depend only on the state, `command` and `context`. The command can be any bytes, so
-        validate it here, and reject an illegal one with an ordinary reply. An exception stops the member with
-        `ApplyFailed`; if it is deterministic, it stops every member that applies the command.
+        The result must depend only on the state, `command` and `context`.
+
+        `command` can contain arbitrary bytes, so validate it here. To reject a command, return a reply that says
+        so instead of raising an exception. An exception stops the member with `ApplyFailed`. Every member applies
+        the same command, so the same exception can stop all members.
 
         Returns:
             The reply, 0 to 65,536 bytes.
@@ -97,23 +100,25 @@ class StateMachine(Protocol[View]):
         ...
 
     def snapshot(self) -> Iterator[bytes]:
-        """Serialize the whole state, yielding chunks of bytes that each take at most 5 ms to produce.
+        """Serialize the whole state, and yield it as chunks of bytes.
 
-        `apply` may run between chunks, so capture the state before yielding the first one. The snapshot must not
-        reflect commands that are applied after this call.
+        Producing one chunk should take at most 5 ms.
+
+        The snapshot must show the state as it was when this method was called. The library can call `apply`
+        between two chunks, so capture the state before you yield the first chunk.
         """
         ...
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the whole state with a snapshot, which may have been taken by this member or by another one.
 
-        The chunks are about 64 KiB each, regardless of how `snapshot` divided the data. Process them one at a
-        time: fetching each chunk lets the member handle network traffic. No other method of the state machine is
-        called until `restore` returns.
+        The chunks are about 64 KiB each, regardless of how `snapshot` divided the data. The library calls no other
+        method of the state machine until `restore` returns.
 
-        If you concatenate the chunks of a large snapshot and parse them in one call, that call blocks the member's
-        thread. With the built-in UDP transport, a separate thread keeps answering heartbeats, unless the call
-        holds the GIL. If a voter stops answering heartbeats, the host may lose its lease.
+        Process the chunks one at a time, because the member handles network traffic whenever you fetch the next
+        chunk. Parsing a large snapshot in a single call blocks the member's thread. If that keeps a voter from
+        answering heartbeats, the host may lose its lease. The built-in UDP transport answers heartbeats from a
+        separate thread, but it cannot do so while your call holds the GIL.
         """
         ...
 
@@ -126,10 +131,11 @@ class StateMachine(Protocol[View]):
 
 
 class WitnessMachine:
-    """A `StateMachine` without state. A member that is opened with it is a witness, which only votes.
+    """A `StateMachine` without state, for a witness: a member that votes but never becomes the host.
 
-    The empty replies from `apply` are never sent, because a witness never becomes the host. The witness stores the
-    application's part of a snapshot on disk, but never reads it.
+    To run a witness, pass an instance to `open_member`. Only the host replies to requests, so the empty replies
+    from `apply` are never sent. A witness stores snapshots on disk, but never reads the application's data in
+    them.
     """
 
     version, oldest_version = VERSION_MAX, 1

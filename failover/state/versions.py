@@ -1,7 +1,9 @@
-"""Compatibility checks for game rules versions and library feature levels.
+"""Checks whether this program is compatible with the versions that a cluster uses.
 
-The cluster's version and level are part of the replicated state. `MembershipChanges` proposes an upgrade once all
-members support it; this module only checks compatibility.
+A cluster has two version numbers, both stored in the replicated state. The rules version belongs to the game. The
+feature level belongs to the library, and determines which kinds of record the log can contain.
+
+This module does not upgrade either number. `MembershipChanges` proposes an upgrade once all members support it.
 """
 
 from __future__ import annotations
@@ -43,9 +45,12 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
 
 
 def incompatibility(versions: Versions, version: int, level: int) -> str | None:
-    """Return the reason why a program that supports `versions` cannot join a cluster, or None if it can.
+    """Return the reason why a program cannot join a cluster, or None if the program is compatible.
 
-    `version` and `level` are the cluster's game rules version and library feature level.
+    Args:
+        versions: The versions that the program supports.
+        version: The version of the game rules that the cluster uses.
+        level: The version of the log format (the feature level) that the cluster uses.
     """
     known = f"version {versions.newest}"
     if versions.oldest < versions.newest:
@@ -73,10 +78,13 @@ def check(versions: Versions, version: int, level: int) -> None:
 
 
 def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
-    """Return an error message if the cluster's feature level is too low for the record or action type `kind`.
+    """Return an error message if the cluster cannot use the record type `kind` yet, or None if it can.
 
-    Returns None if the type is allowed. Check this before appending to the log, because a member with an older
-    library stops when it finds a type that it does not know.
+    `kind` can also be an action type. A type can be used once the cluster has upgraded to the level that
+    `MIN_LEVEL` lists for it.
+
+    Call this function before appending to the log. A member with an older library stops if it reads a type that it
+    does not know.
     """
     needed = MIN_LEVEL[kind]
     if needed <= cluster_info.level:
@@ -87,12 +95,15 @@ def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
 
 
 class Kinds:
-    """The codecs for the kinds of log record and action that a library with a given feature level supports."""
+    """The codecs for log records and actions, limited to the types that one library version knows.
+
+    The library version is given by its feature level (see `FEATURE_LEVEL`).
+    """
 
     def __init__(self, level: int) -> None:
         self.records, self.actions = _up_to(RECORDS, level), _up_to(ACTIONS, level)
         self.requested_actions = REQUESTED_ACTIONS if level == FEATURE_LEVEL else self.actions
-        """The codec for the actions that a member can request from a host whose library has this feature level."""
+        """The codec with which the host decodes the actions that other members request."""
 
     def record(self, data: bytes) -> object:
         """Decode the record in a log entry. Raises WrongVersion if that kind of record needs a newer library."""
@@ -101,7 +112,7 @@ class Kinds:
     def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:
         """Yield the decoded record of each log entry, or None for an entry that has no command.
 
-        Raises WrongVersion if only a newer library knows a record's kind.
+        Raises WrongVersion if a record has a type that this version of the library does not know.
         """
         commands = [entry.command for entry in entries]
         decoded = list(map(decode_host_command_untrusted, commands))
@@ -113,7 +124,10 @@ class Kinds:
             raise _too_new(error) from None
 
     def action(self, data: bytes) -> SystemAction:
-        """Decode the action in a `SystemCommand`. Raises WrongVersion if its kind needs a newer library."""
+        """Decode the `action` field of a `SystemCommand`.
+
+        Raises WrongVersion if the action has a type that this version of the library does not know.
+        """
         action = _known(self.actions, data)
         assert isinstance(action, SystemAction)
         return action
@@ -121,9 +135,10 @@ class Kinds:
 
 @lru_cache
 def kinds_of(level: int) -> Kinds:
-    """Return the codecs for the log records and actions that exist at the library feature level `level`.
+    """Return the log codecs of a library whose `FEATURE_LEVEL` equals `level`.
 
-    Only tests pass a level below `FEATURE_LEVEL`, to simulate older libraries.
+    Outside of tests, `level` is always this library's own level. Tests pass a lower level to simulate an older
+    library.
     """
     return Kinds(level)
 
