@@ -113,8 +113,8 @@ class ChunkTimer:
             return
         self._is_slow = True
         log.warning(
-            "StateMachine.snapshot took %.0f ms to produce one chunk, but the budget is %.0f ms; the game "
-            "stalls meanwhile, so yield smaller chunks",
+            "StateMachine.snapshot stalled the game for %.0f ms to produce one chunk (the limit is %.0f "
+            "ms); yield smaller chunks",
             seconds * 1_000,
             CHUNK_BUDGET_S * 1_000,
         )
