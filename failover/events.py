@@ -1,8 +1,9 @@
 """The events that a member reports to the application, as immutable values.
 
-A new role event (`BecomeHost`, `StopHost`) replaces any unread one, so a slow reader sees only the current role.
-Up to 256 other events are queued. An event may be stale by the time it is read, so check `member.is_host` before
-acting as host.
+A new `BecomeHost` or `StopHost` event replaces any unread event of those two types. An application that reads
+slowly therefore sees only the most recent one. The queue holds up to 256 events of other types.
+
+An event can be out of date by the time it is read, so check `member.is_host` before acting as the host.
 """
 
 from __future__ import annotations
@@ -14,10 +15,10 @@ from failover.ids import Epoch, Generation, LogIndex, MemberId
 
 
 class _Event:
-    """Base class that gives all events the same equality, hash and repr methods.
+    """Base class that gives all events the same `__eq__`, `__hash__` and `__repr__` methods.
 
-    Sharing the methods saves `dataclass` from compiling them for every event class. The repr shortens ids to their
-    first hex digits, as `failover inspect` and log messages do.
+    Without this class, `dataclass` would compile those methods separately for every event class. The repr shortens
+    ids to their first hex digits, as `failover inspect` and log messages do.
     """
 
     __slots__ = ()
@@ -46,17 +47,28 @@ class BecomeHost(_Event):
     """This member has become the host. It has applied every command that earlier hosts committed."""
 
     epoch: Epoch
-    """Identifies the period as host that has just begun. Its Raft term is higher than any earlier host's."""
+    """An id for this member's time as the host, which has just begun.
+
+    The epoch contains a Raft term, which is higher than the term of any earlier host.
+    """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class StopHost(_Event):
-    """This member is no longer the host. The `Host` object that its server function received no longer works."""
+    """This member is no longer the host.
+
+    The `Host` object that was passed to the server function can no longer be used.
+    """
 
     epoch: Epoch
-    """Identifies the period as host that has just ended."""
+    """The id of this member's time as the host, which has just ended. It matches `BecomeHost.epoch`."""
     reason: str
-    """Why this member stopped being the host: `lease lost`, `higher term`, `handed over` or `closed`."""
+    """Why this member stopped being the host.
+
+    The value is `lease lost` (too few voters responded in time), `higher term` (another member has a higher Raft
+    term), `handed over` (this member gave up the role) or `closed` (this member was closed and could not hand over
+    the role).
+    """
     error: BaseException | None = None
     """The exception that the server function raised, if that is why this member stopped hosting."""
 
@@ -68,29 +80,33 @@ class HostChanged(_Event):
     host: MemberId
     """The id of the new host."""
     epoch: Epoch
-    """Identifies the new host's period as host."""
+    """An id for the new host's time in that role. Every host migration starts a new epoch."""
     silence_ms: float
     """How long it took to detect that the old host had failed, in milliseconds.
 
-    It is measured from the old host's last heartbeat to the first sign of an election, and is 0 for the first
-    host. After a crash or a handover, the normal interval between heartbeats is not counted.
+    The time runs from the old host's last heartbeat until this member noticed the election. After a crash or a
+    handover, one heartbeat interval is subtracted, because the old host was probably still running during that
+    interval. The value is 0 for the first host that this member sees.
     """
     election_ms: float
-    """How long the election took, in milliseconds, from its first sign to the new host's first log entry."""
-    reason: str
-    """Why the host changed.
+    """How long the election took, in milliseconds.
 
-    The value is `founded` (this is the first host that this member has seen since it was opened), `handed over`,
-    or `silent` (the old host crashed or stopped responding).
+    The time runs from when this member noticed the election until it applied the new host's first log entry.
+    """
+    reason: str
+    """Why the host changed: `founded`, `handed over` or `silent`.
+
+    `founded` means that this is the first host that this member has seen since it was opened. `handed over` means
+    that the old host gave up its role. `silent` means that the old host crashed or stopped responding.
     """
     name: str = ""
     """The new host's display name; empty if this member does not know it."""
     cause: str = field(default="", compare=False)
-    """Why the host changed. Unlike `reason`, this distinguishes a crash from a timeout.
+    """Why the host changed. Unlike `reason`, this field distinguishes a crash from a timeout.
 
-    The value is `founded` (this is the first host that this member has seen), `handed over` (the old host quit,
-    its computer went to sleep, or it stepped down), `crashed` (the old host's watchdog process reported that the
-    host had died) or `silent` (the old host stopped responding).
+    `founded` means that this is the first host that this member has seen. `handed over` means that the old host
+    quit or stepped down, or that its computer went to sleep. `crashed` means that a watchdog process on the old
+    host's computer reported the crash. `silent` means that the old host stopped responding.
     """
 
 
@@ -98,9 +114,9 @@ class HostChanged(_Event):
 class QuorumLost(_Event):
     """Too few voters are reachable to form a quorum. No command is committed until `QuorumRegained`.
 
-    A member also gets this event if four or more members left the cluster while it was offline, because its copy
-    of the cluster's shared secrets is then too old. The other members ignore it until it is reopened with a new
-    ticket.
+    A member also gets this event if four or more members left the cluster while it was offline. Each departure
+    rotates the cluster's shared secrets, so the returning member's secrets are too old to be accepted. To
+    reconnect, reopen that member with a new ticket.
     """
 
     reachable: int
@@ -110,7 +126,8 @@ class QuorumLost(_Event):
     missing: tuple[str, ...] = ()
     """The names of the voters that did not respond.
 
-    This includes the member that shut down last, which may hold the only copy of the latest committed entries.
+    After a restart of the whole cluster, the list includes the member that shut down last. That member may hold
+    the only copy of the latest committed entries.
     """
 
 
@@ -133,12 +150,14 @@ class GenerationBegan(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class GenerationMet(_Event):
-    """This member has found another member that is in a different generation (a fork of the cluster's history).
+    """This member has found a member in another generation (another branch of the cluster's history).
 
-    Generations are never merged, so one of the two must be abandoned. A member that has no host abandons its own
-    generation automatically, unless `Settings.rejoins` is off; it then gets a `Stopped` event with the error
-    `Superseded`. If both generations have a host, the players must choose which one to keep, and the members of
-    the other generation must call `Member.rejoin`.
+    Generations are never merged, so one of the two must be abandoned. If both generations have a host, the players
+    must choose which one to keep. The members of the generation that is not kept must then call `Member.rejoin`.
+
+    A member that has no host switches automatically to a generation that was forked from its own and has a host.
+    It does so only if `Settings.rejoins` is on and it has seen no commit and no new leader since the fork. The
+    member then gets a `Stopped` event with the error `Superseded`.
     """
 
     member: MemberId
@@ -153,9 +172,9 @@ class GenerationMet(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Rejoined(_Event):
-    """This member has abandoned its generation (branch of the cluster's history) and joined another one.
+    """This member has switched to another generation (another branch of the cluster's history).
 
-    This is the first event after the member's storage is reopened.
+    A member stops in order to switch. This is the first event that it reports after you reopen it.
     """
 
     left: Generation
@@ -163,12 +182,12 @@ class Rejoined(_Event):
     generation: Generation
     """The id of the generation (branch of the cluster's history) that this member now belongs to."""
     kept_entries: int
-    """The number of log entries that only this member had, and that are missing from the history it has joined."""
+    """The number of log entries from the abandoned history that the new history does not contain."""
     kept_in: str
-    """The path of the file in which the log entries that only this member had were saved.
+    """The path of a file that contains the log entries counted in `kept_entries`.
 
-    The file is next to the storage file. The path is empty if there were no such entries or the storage is not a
-    file.
+    The file is in the same directory as the storage file. The path is empty if there were no such entries, or if
+    the member does not use a storage file.
     """
 
 
@@ -225,7 +244,7 @@ class MemberLeft(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class VersionRaised(_Event):
-    """The cluster has upgraded to a newer version of the game rules, which all members support."""
+    """The cluster has switched to a newer version of the game rules, because all members now support it."""
 
     version: int
     """The version of the game rules that is now in effect. `apply` receives it as `Context.version`."""
@@ -233,11 +252,11 @@ class VersionRaised(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class StateDiverged(_Event):
-    """Two members applied the same log entries but have different states: the state machine is not deterministic.
+    """Two members applied the same log entries but ended up with different states.
 
-    Members compare hashes (digests) of their states. A member whose digest differs from the host's gets this
-    event, and the host gets one event for each such member. The library takes no other action; see
-    docs/how-to/ask-once.md for your options.
+    This means that the state machine is not deterministic. Members detect the difference by comparing hashes
+    (digests) of their states. A member whose digest differs from the host's gets this event, and the host gets one
+    event for each such member. The library takes no other action; see docs/how-to/ask-once.md for your options.
     """
 
     index: LogIndex
@@ -254,7 +273,7 @@ class EventsDropped(_Event):
     """The event queue overflowed because the application read it too slowly, and events were dropped."""
 
     count: int
-    """The number of events that were dropped before this one."""
+    """The number of events that were dropped since the application last read an event."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)

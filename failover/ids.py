@@ -19,10 +19,10 @@ ClusterId = NewType("ClusterId", bytes)
 """Identifies a cluster: 16 random bytes, generated when the cluster is created."""
 
 Generation = NewType("Generation", bytes)
-"""Identifies one branch of a cluster's history.
+"""A 16-byte random id for one branch of a cluster's history.
 
-The id is 16 random bytes. One is generated when the cluster is created, and another each time `continue_alone()`
-forks the history.
+A new cluster starts with one generation. Each call to `continue_alone()` forks the history, which starts another
+generation with a new id.
 """
 
 Term = NewType("Term", int)
@@ -70,7 +70,8 @@ def _define(cls: Any, *, is_hashable: bool) -> Any:
     is_plain = (
         cls.__bases__ == (object,)
         and not {"__init__", "__post_init__"} & vars(cls).keys()
-        and "_" not in cls.__annotations__  # a field named `_` is the `KW_ONLY` marker
+        # A field named `_` is `dataclasses.KW_ONLY`, which needs a generated `__init__`.
+        and "_" not in cls.__annotations__
         and not any(isinstance(value, dataclasses.Field) for value in vars(cls).values())
     )
     cls = dataclasses.dataclass(slots=True, init=not is_plain, eq=False, repr=False)(cls)
@@ -117,15 +118,16 @@ def _repr(self: Any) -> str:
 
 
 class Epoch(NamedTuple):
-    """Identifies one member's uninterrupted period as host. Use it as a fencing token.
+    """An id for the time during which one member is the host. Every host migration starts a new epoch.
 
-    Within one generation, an epoch with a higher term is later.
+    Two epochs with the same `generation` are ordered by `term`. An external system can therefore use the epoch as
+    a fencing token, to reject writes from a former host.
     """
 
-    # Do not rename this class or its fields. The names appear in its `repr`, which seeds `Context.random`, so
-    # renaming them would change the random numbers in stored games.
+    # Do not rename this class or its fields. `Context.random` is seeded with the `repr` of an epoch, which
+    # contains those names. After a rename, stored games would replay with different random numbers.
     generation: Generation
-    """The generation (branch of the cluster's history) that the host belonged to."""
+    """The id of the branch of the cluster's history in which the host was elected."""
     term: Term
     """The Raft term in which the host was elected."""
 

@@ -67,7 +67,7 @@ class Member(Generic[View]):
 
     def __init__(self, node: Node, address: Address) -> None:
         self.id = node.parts.context.me
-        """This member's id: the public key that was generated with its storage."""
+        """This member's id, which is its public key. The key is generated when the storage is created."""
         self.address = address
         """The primary local address on which this member listens."""
         self._node = node
@@ -93,7 +93,7 @@ class Member(Generic[View]):
 
     @property
     def epoch(self) -> Epoch | None:
-        """The epoch that identifies this member's current period as host, or None if it is not the host."""
+        """An id for this member's current time as the host, or None if this member is not the host."""
         session = self._parts.server.session
         return session.epoch if session is not None and session.is_running() else None
 
@@ -114,24 +114,26 @@ class Member(Generic[View]):
     ) -> bytes:
         """Send a request to the host and return the reply. The request survives host migration.
 
-        At most 64 requests per member are in flight; further calls wait. A canceled request may or may not be
-        applied, but it is never applied more than once.
+        Each member can have at most 64 requests in flight, and further calls wait. A canceled request may or may
+        not be applied, but it is never applied more than once.
+
+        The cluster remembers the 256 greatest idempotency keys of each member, together with their replies. It
+        forgets keys sooner if the stored replies of all members exceed 4 MiB. Once a key has been forgotten, no
+        request with that key or a smaller one is applied.
 
         Args:
             body: The request, 1 to 65,536 bytes. The host's server function receives it. If there is no server
-                function, it goes straight to `StateMachine.apply`.
+                function, the request goes straight to `StateMachine.apply`.
             timeout: How long to wait, in seconds. Defaults to `Settings.request_timeout_s`.
             key: An idempotency key of 1 to 64 bytes, usually from `new_key`. A request that repeats a key gets the
-                original reply and is not applied again, even after a restart from the same storage. Each new key
-                must compare greater, as bytes, than this member's earlier keys. The cluster remembers each
-                member's 256 greatest keys, but forgets keys sooner if the stored replies of all members exceed 4
-                MiB. A request is never applied if its key is less than or equal to a key that has been forgotten.
+                original reply and is not applied again. This holds even if the member has been restarted from the
+                same storage. Each new key must sort after this member's earlier keys, in byte order.
 
         Returns:
             The reply from `StateMachine.apply`. The request was applied exactly once.
 
         Raises:
-            Refused: The server function refused the request. It had no effect.
+            Refused: The server function refused the request. The request had no effect.
             OutcomeUnknown: No reply arrived in time, this member was closed while waiting, or the key is too old
                 to be remembered. The request may have been applied.
             NotHost: No host was available within the timeout. The request had no effect.
@@ -143,17 +145,18 @@ class Member(Generic[View]):
         return await self._parts.requests.request(body, timeout_s=limit, key=key)
 
     def new_key(self) -> bytes:
-        """Return an idempotency key for `request` that is greater than all earlier ones, even across restarts.
+        """Return a new idempotency key to pass to `request`.
 
-        Save the key durably before you send the request, so that you can retry after a crash. The key is valid
-        only with this member's storage.
+        Each key sorts after all earlier keys of this member, even across restarts. Save the key to disk before you
+        send the request, so that you can retry the request after a crash. The retry must come from a member that
+        was opened with the same storage.
         """
         return self._parts.requests.new_key()
 
     def events(self) -> AsyncIterator[Event]:
-        """Return an async iterator over this member's events. It ends after `Stopped`.
+        """Return an async iterator over this member's events. The iterator ends after the `Stopped` event.
 
-        Only one task may read events. It can leave the `async for` loop and resume it later.
+        Only one task may read events. That task can break out of its `async for` loop and continue reading later.
         """
         return self._reader
 
@@ -162,15 +165,15 @@ class Member(Generic[View]):
         return self._parts.context.events.take()
 
     def send_unreliable(self, body: bytes, to: MemberId | Literal["host", "all"] = "host") -> None:
-        """Send a best-effort message that bypasses the log, such as a position update every frame. Never blocks.
+        """Send a best-effort message that bypasses the log, such as a position update. Never blocks.
 
-        The message may be lost, duplicated or reordered. It is delivered only to members that are in the same
-        epoch as the sender, that is, that have seen the same host election. A message sent before a host migration
-        therefore never arrives after a message sent after that migration.
+        The message may be lost, duplicated or reordered. It is delivered only if the sender and the recipient have
+        seen the same latest host election. A member therefore never receives a message from before a host
+        migration once it has received one from after that migration.
 
-        The message is dropped if there is no host, if there is no connection to the recipient yet, or if it would
-        exceed `Settings.unreliable_peer_bytes_per_s`. Drops are counted in `status().dropped`, under keys that
-        start with "lane:".
+        The message is dropped if there is no host, or if there is no connection to the recipient yet. It is also
+        dropped if sending it would exceed the rate limit `Settings.unreliable_peer_bytes_per_s`. Drops are counted
+        in `status().dropped`, under keys that start with "lane:".
 
         Args:
             body: 1 to 1,024 bytes, so that the message and its headers fit in one datagram.
@@ -228,11 +231,14 @@ class Member(Generic[View]):
         return await self._parts.invites.open(uses, expires_s)
 
     async def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> str:
-        """Open and return a short code, such as K7QF-3MDA, that replaces a ticket for players on the same LAN.
+        """Return a new short code, such as K7QF-3MDA, with which players on the same LAN can join.
 
-        A member has at most one open code, so this replaces the previous one. While the code is open, this member
-        responds to unauthenticated queries on the LAN. Its responses reveal that a code is open, and they let
-        other computers make one guess at the code every five seconds.
+        Joiners use the code instead of a ticket. A member has at most one open code, so the new code replaces the
+        previous one.
+
+        While the code is open, this member responds to unauthenticated queries on the LAN. Any computer there can
+        therefore find out that a code is open. Such computers can also try to guess the code, but only once every
+        five seconds.
 
         Args:
             uses: How many members may join with the code, from 1 to 64.
@@ -254,20 +260,24 @@ class Member(Generic[View]):
         return self._parts.own_short_code.open(ticket, uses, valid_s, lambda: replica.knows_invite(invite), title)
 
     def relist(self, title: str) -> None:
-        """Change the title under which the short code is listed on the LAN, for example to "Ada · 2 of 4 seats".
+        """Change the title under which the game is listed on the LAN, for example to "Ada · 2 of 4 seats".
 
-        This does nothing if the code has expired or is used up, because it is no longer listed.
+        The listing is created by `short_code(listed=...)`. It ends when the code expires or has no uses left, and
+        this method then does nothing.
 
         Raises:
-            UsageError: The title is invalid, no code was opened, or the latest code was closed or was opened
-                without `listed`.
+            UsageError: The title is invalid, or no short code was ever opened. Also raised if the latest code has
+                been closed or was opened without `listed`.
             Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
         self._parts.own_short_code.relist(title)
 
     def close_short_code(self) -> None:
-        """Close the open short code, if any. Joiners that already exchanged it for a ticket can still join."""
+        """Close the open short code, if there is one.
+
+        A joiner first exchanges the code for a ticket. Joiners that already have their ticket can still join.
+        """
         self._parts.own_short_code.close()
 
     def invites(self) -> tuple[Invite, ...]:
@@ -343,20 +353,22 @@ class Member(Generic[View]):
             raise NotHost("cannot hand over: no other voter that can host is reachable")
 
     def loss(self) -> Loss:
-        """Report which commands would be lost if `continue_alone` were called now, as far as this member knows.
+        """Report which commands `continue_alone` would lose if you called it now.
 
-        This call has no side effects.
+        The report is based only on what this member knows, so it can be incomplete. This call has no side effects.
         """
         return self._parts.generations.loss()
 
     async def continue_alone(self, *, accept_loss: bool = False) -> Loss:
-        """Recover from quorum loss by force: make this member the cluster's only member and its host.
+        """Force recovery from quorum loss by making this member the cluster's only member and its host.
 
-        Use this after `QuorumLost`, if the players agree that the missing members will not return, for example
-        when one of two players has crashed permanently. This member keeps its whole log and starts a new
-        generation (a new branch of the cluster's history). Any commands that the other members committed without
-        this member are lost, and this member cannot always tell whether there are any. If the other members also
-        continue, the game forks, and the two generations are never merged (see `GenerationMet`).
+        Use this after `QuorumLost`, if the players agree that the missing members will not return. A typical case
+        is a two-player game in which the other player's computer has failed.
+
+        This member keeps its whole log and starts a new branch of the cluster's history, called a generation. Any
+        commands that the other members committed without this member are lost. This member cannot always tell
+        whether such commands exist. If the other members also keep playing, there are two separate games, which
+        are never merged (see `GenerationMet`).
 
         Canceling the call does not undo it.
 
@@ -365,11 +377,11 @@ class Member(Generic[View]):
                 `loss()` first.
 
         Returns:
-            A report of what was lost. By the time the call returns, this member is the host, unless becoming the
-            host takes longer than `Settings.request_timeout_s`.
+            A report of what was lost. The call returns once this member is the host, or after
+            `Settings.request_timeout_s` at the latest.
 
         Raises:
-            Refused: There is a host, or a quorum may be reachable. The call had no effect.
+            Refused: There is a host, or a quorum might still be reachable. The call had no effect.
             LossNotAccepted: Committed commands would be lost, and `accept_loss` is false. The call had no effect.
         """
         self._parts.lifecycle.check_open()
@@ -383,26 +395,27 @@ class Member(Generic[View]):
     def rejoin(self, generation: Generation) -> None:
         """Abandon this member's branch of the cluster's history, and join the branch `generation` instead.
 
-        `generation` comes from a `GenerationMet` event. The call cannot be undone. The member stops with
-        `Superseded`, and when you reopen its storage file, it joins the other generation under the same id. Log
-        entries that only this member had are saved in a file next to the storage file; the `Rejoined` event gives
-        the path.
+        Take `generation` from a `GenerationMet` event. The call cannot be undone.
+
+        The member stops with the error `Superseded`. When you reopen its storage file, the member joins the other
+        branch under the same id. Log entries that the other branch lacks are saved in a file next to the storage
+        file. The `Rejoined` event gives the path of that file.
 
         Raises:
             UsageError: This member has not seen any member of that generation.
-            Refused: A quorum of that generation continued without this member, so this member cannot return to it
-                with a different history.
+            Refused: This member has belonged to that generation before, and cannot return to it with a different
+                log. Join with a new storage file and a ticket instead.
             Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
         self._parts.generations.rejoin(generation)
 
     async def remove(self, member: MemberId) -> None:
-        """Permanently remove another member from the cluster, which then ignores all messages from that member.
+        """Permanently remove another member. The cluster ignores all further messages from that member.
 
-        Removal closes all open invites and rotates the cluster's shared secrets, because the removed member knows
-        them. If the removed member is unreachable, it learns of its removal only if it reconnects within ten
-        minutes.
+        The removed member knows the cluster's open invites and shared secrets. The cluster therefore closes all
+        invites and rotates the secrets. A member that is unreachable when it is removed is notified only if it
+        reconnects within ten minutes.
 
         Raises:
             Refused: `member` is not in the cluster, or is the only voter.
@@ -416,9 +429,9 @@ class Member(Generic[View]):
     async def leave(self) -> None:
         """Permanently leave the cluster. If this member is the host, it first hands over the host role.
 
-        This returns once the other members no longer need this member, not even to recover if they crash
-        immediately afterward. If they stop responding, it returns after `Settings.request_timeout_s`. The storage
-        file can then be deleted.
+        The call waits until the remaining members could recover from a crash without this member. If they stop
+        responding, the call returns after `Settings.request_timeout_s`. You can delete the storage file once the
+        call has returned.
 
         Raises:
             Refused: This member is the only voter; close it instead.
@@ -451,16 +464,16 @@ async def open_member(
 ) -> AsyncIterator[Member[View]]:
     """Open a member, as an async context manager.
 
-    If the storage already belongs to a cluster, the member resumes from it. Otherwise it joins with `ticket`, or
-    creates a new cluster if `create` is true.
+    If the storage already belongs to a cluster, the member resumes from the stored state. Otherwise, the member
+    joins a cluster with `ticket`, or creates a new cluster if `create` is true.
 
     Args:
         machine: The application's state machine, in its initial state.
         storage: The path of the storage file, or a `Storage`. None keeps everything in memory, so the member
             cannot be resumed.
         ticket: A ticket from `invite()` or a code from `short_code()`, for joining. A member that has already
-            joined ignores it, with one exception: if four or more members left while it was offline, it needs a
-            new ticket (not a short code) to reconnect under its existing id.
+            joined normally ignores this argument. The exception is a member that was offline while four or more
+            other members left. Such a member needs a new ticket (not a short code) to reconnect, and keeps its id.
         create: Create a new cluster if the storage is empty and there is no ticket.
         serve: The server function, which runs only on the host. By default, the host proposes every request as a
             command, in order of arrival.
@@ -470,12 +483,13 @@ async def open_member(
         port: The UDP port. 0 reuses the port of the previous run, or picks a free one.
         addresses: Additional addresses at which this member is reachable, such as "203.0.113.5:7777",
             "[2001:db8::1]:7777" or "game.example.org:7777". They are put in tickets and sent to the other members.
-            A DNS name stands for all its addresses and is resolved repeatedly, so they may change. At most 4
-            addresses, of which at most 2 are names.
+            You can pass up to 4 addresses, of which up to 2 can be DNS names. All IP addresses of a name are used.
+            Names are resolved repeatedly, so their DNS records can change.
         settings: Timeouts and limits. All members should use the same settings.
         transport: A custom transport to use instead of UDP. The traffic is still encrypted.
-        group: A static bootstrap list of computers, instead of `ticket` and `create`. They may start in any order:
-            opening waits until a majority is up and creates the cluster, and the rest join later.
+        group: A fixed list of the computers that form the cluster, to use instead of `ticket` and `create`. The
+            computers can start in any order. The call waits until a majority of them is running, and that majority
+            creates the cluster. The remaining computers join when they start.
         wake: Called from the member's thread whenever an event has been queued.
         fitness: Returns how suitable this computer is as host, from 1 (worst) to 255 (best), or 0 if unknown. It
             is called every few seconds and must not block. By default, the library measures fitness itself.
@@ -488,8 +502,8 @@ async def open_member(
         StorageInUse, StorageCorrupt, StorageFailed: The storage could not be opened. It is unchanged.
         StorageMissing: There is nothing to resume, and neither `ticket` nor `create` was given. An empty storage
             file is left behind.
-        StorageCopied: The storage file is a copy or an old backup. If another member detects this later, the error
-            is reported in the `Stopped` event instead.
+        StorageCopied: The storage file is a copy or an old backup. If this is detected only after the member has
+            opened, the error is reported in the `Stopped` event instead.
         PortInUse, BadAddress: The socket could not be opened, or one of `addresses` is invalid.
         MachineFailed: The state machine could not be restored from the storage.
         BadSettings: A file named in `settings.net` cannot be created.
@@ -497,17 +511,20 @@ async def open_member(
     Restoring the stored state blocks the calling thread: about one second for 64 MiB, depending on the state
     machine. Use `start_member` if your program cannot pause for that long.
 
-    Opening a member affects the whole process. It lowers `sys.setswitchinterval` to 0.1 ms (1 ms on Windows), so
-    that the library's threads run promptly. It also calls `gc.freeze` for the duration of the block, so that
-    garbage collections stay too short to delay a heartbeat; it skips this if you pass
-    `Surroundings(tends_garbage=False)` or call `gc.freeze` yourself. While the member is open, Windows uses 1 ms
-    timers and macOS disables App Nap for this process.
+    Opening a member affects the whole process. The library lowers `sys.setswitchinterval` to 0.1 ms (1 ms on
+    Windows), so that its threads run promptly. It also applies `gc.freeze` while the member is open, so that
+    garbage collections stay too short to delay a heartbeat. The library does not call `gc.freeze` if you pass
+    `Surroundings(tends_garbage=False)` or call it yourself. While the member is open, Windows uses 1 ms timers and
+    macOS disables App Nap for this process.
 
-    Leaving the block, even by cancellation, hands over the host role but keeps the membership; call `leave()` to
-    end it. Ctrl+C exits the block just as cleanly, and `trio.run` then raises `KeyboardInterrupt`, wrapped in an
-    exception group if your program has a nursery. Use `except* KeyboardInterrupt` around `trio.run` to catch both
-    forms. While the library, the state machine or the server function is running, the interrupt is deferred until
-    the program next waits, so it cannot break an infinite loop there.
+    When the `async with` block exits, even by cancellation, the member hands over the host role. It remains a
+    member of the cluster unless you call `leave()`.
+
+    Ctrl+C also exits the block cleanly, and `trio.run` then raises `KeyboardInterrupt`. If your program has a
+    nursery, that exception is wrapped in an exception group. Use `except* KeyboardInterrupt` around `trio.run` to
+    catch both forms. If Ctrl+C arrives while the library, the state machine or the server function is running, the
+    interrupt is deferred until the program next waits. Ctrl+C therefore cannot break an infinite loop in that
+    code.
     """
     own_addresses = given.check(machine, serve, name, port, addresses)
     settings, surroundings = settings or Settings(), surroundings or Surroundings()

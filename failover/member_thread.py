@@ -58,9 +58,9 @@ If the queue is full, the oldest message is dropped.
 """
 
 CLOSE_TIMEOUT_S = 10.0
-"""How long `close` waits for the server function to exit before it logs a message, in seconds.
+"""How many seconds `close` waits for the server function to exit before logging that it is stuck.
 
-If `close` was called from an asyncio event loop, it also stops waiting at that point.
+After logging, `close` keeps waiting, unless it was called from an asyncio event loop.
 """
 CTRL_C_POLL_S = 0.1
 """On Windows, the interval in seconds between checks for Ctrl+C while waiting for a member to open."""
@@ -70,13 +70,13 @@ class MemberThread(Generic[View]):
     """A `Member` that runs in a background thread and can be used from any other thread.
 
     Methods do not block unless their documentation says so. Most return a `concurrent.futures.Future`, which
-    asyncio programs can also `await`. The future raises the same exceptions as the `Member` method. It also raises
-    `OutcomeUnknown` if the member is closed while the call is in progress, and `Closed` if the member was already
-    closed, in which case the call had no effect.
+    asyncio programs can also `await`. The future raises the same exceptions as the corresponding `Member` method.
+    If the member is closed during the call, the future raises `OutcomeUnknown`. If the member was already closed,
+    the future raises `Closed`, and the call had no effect.
 
-    `start_member` creates and opens a `MemberThread`. To let the player cancel a slow join, construct one
-    yourself, passing the keyword arguments of `open_member` as the dictionary `options`. Call `start` in one
-    thread and `close` in another; `start` then raises `Closed`.
+    Normally, `start_member` creates and opens a `MemberThread` for you. To let the player cancel a slow join, call
+    the constructor yourself. `options` is a dictionary of the keyword arguments for `open_member`. Then call
+    `start`, which blocks. To cancel, call `close` from another thread, which makes `start` raise `Closed`.
     """
 
     def __init__(self, machine: StateMachine[View], options: dict[str, Any]) -> None:
@@ -85,7 +85,10 @@ class MemberThread(Generic[View]):
         self._opened: Future[Member[View]] = Future()
         self._token: trio.lowlevel.TrioToken | None = None
         self._has_begun = threading.Event()
-        """Set once the member's thread has stored its trio token in `_token`, or has failed before doing so."""
+        """Set once the member's thread has stored its trio token in `_token`.
+
+        The event is also set if the thread fails earlier, so that `close` does not wait forever.
+        """
         self._is_closed = False
         self._scope = trio.CancelScope()
         self._nursery: trio.Nursery | None = None
@@ -100,18 +103,21 @@ class MemberThread(Generic[View]):
         self._thread.start()
         try:
             _result_or_ctrl_c(self._opened)
-        # Catch Ctrl+C too, because the caller may not have this object yet and could not close it.
+        # Close the member on any error, including Ctrl+C. If `start_member` raises, its caller never receives this
+        # object and so cannot close it.
         except BaseException:
             self.close()
             raise
 
     def close(self) -> None:
-        """Hand over the host role if this member has it, stop the member, and join its thread. Idempotent.
+        """Stop the member and wait for its thread to exit. Calling this method again is harmless.
 
-        This blocks for up to two seconds, plus the time that the server function takes to exit. In an asyncio
-        event loop, use `async with` or `await asyncio.to_thread(member.close)`. Calling `close` directly blocks
-        the event loop, which causes a deadlock if the server function needs that loop in order to exit. Such a
-        call therefore gives up after ten seconds.
+        If this member is the host, it first hands over the host role. The call blocks for up to two seconds, plus
+        the time that the server function takes to exit.
+
+        In an asyncio program, use `async with` or `await asyncio.to_thread(member.close)` instead. A direct call
+        blocks the event loop, and would deadlock if the server function needed that loop in order to exit. A
+        direct call from an event loop therefore stops waiting after ten seconds.
         """
         self._is_closed = True
         if self._thread.ident is None:
@@ -200,7 +206,7 @@ class MemberThread(Generic[View]):
 
     @property
     def epoch(self) -> Epoch | None:
-        """The epoch that identifies this member's current period as host, or None if it is not the host."""
+        """An id for this member's current time as the host, or None if this member is not the host."""
         return self._member.epoch
 
     def poll(self) -> list[Event]:
@@ -253,9 +259,9 @@ class MemberThread(Generic[View]):
         return self._call(lambda: self._member.invite(uses=uses, expires_s=expires_s))
 
     def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> CallResult[str]:
-        """Open a short code and return a future for it. See `Member.short_code`.
+        """Return a future for a new short code, with which players can join. See `Member.short_code`.
 
-        If you pass `listed`, anyone on the LAN can join.
+        If you pass a title in `listed`, the code is published on the LAN, so anyone there can join.
         """
         return self._call(lambda: self._member.short_code(uses=uses, valid_s=valid_s, listed=listed))
 
@@ -357,9 +363,9 @@ class MemberThread(Generic[View]):
         Closing the member cancels the task, and the future then raises `OutcomeUnknown`. If the future raises
         `Closed`, the task never started. Canceling the future has no effect once the task has started.
 
-        The function must not block, because the member cannot handle requests or commands while it does. With the
-        built-in UDP transport, a separate thread keeps sending heartbeats during such a stall, for up to
-        `Settings.serve_hang_s`.
+        The function must not block, because that would keep the member from handling requests and commands. If the
+        function blocks anyway, a separate thread keeps sending heartbeats for up to `Settings.serve_hang_s`. Only
+        the built-in UDP transport has that thread.
         """
         return self._call(lambda: function(self._member))
 
@@ -385,7 +391,7 @@ class MemberThread(Generic[View]):
                 return
             try:
                 self._nursery.start_soon(run_call)
-            except RuntimeError:  # the nursery is closed
+            except RuntimeError:  # `start_soon` fails if the member has stopped and closed its nursery
                 future.set_exception(Closed("this member is closed; the call had no effect"))
 
         try:

@@ -1,7 +1,7 @@
-"""The messages that members exchange in addition to Raft's, and the table of all message kinds.
+"""Defines the non-Raft messages between members, and assigns every message type its number.
 
-See docs/reference/wire-format.md. `failover decode` prints class and field names in its JSON output, so renaming
-them changes that output.
+See docs/reference/wire-format.md. `failover decode` prints the names of these classes and their fields in its JSON
+output, so renaming any of them changes that output.
 """
 
 from __future__ import annotations
@@ -43,16 +43,16 @@ CORE_KINDS: dict[int, type] = {
     13: messages.ExitCommitment,
     14: messages.ReleaseNotice,
 }
-"""The kind numbers that identify the Raft messages on the wire.
+"""Maps the number that identifies each Raft message type on the wire to the message's class.
 
-Raft messages use the numbers 1 to 63, and higher layers use 64 and above. A kind number is never reused.
+Raft messages use the numbers 1 to 63, and all other messages use 64 and above. A number is never reused.
 """
 
 INTRODUCED_MAX = 70
 """The maximum number of members in an `Introduction` (member list) message.
 
-The limit bounds the traffic that one such message can trigger. It exceeds `MEMBERS_MAX` because the first release
-admitted up to 69 members, 64 of them learners.
+The recipient may contact every listed member, so this limit bounds the traffic that one message can cause. It
+exceeds `MEMBERS_MAX` because clusters of the first release could have 69 members: 5 voters and 64 learners.
 """
 LINEAGE_MAX = 5
 """The maximum number of generations (history branches) in a `Lineage` message, which must fit in a datagram."""
@@ -60,10 +60,11 @@ LINEAGE_MAX = 5
 
 @immutable
 class Ask:
-    """A request that a member sends to the host of the Raft term `term`.
+    """A request from a member to the host.
 
-    A host in any other term drops the request, so a delayed duplicate is harmless. The fields `session`, `number`
-    and `answered_below` are used for deduplication; see `Caller`.
+    `term` is the Raft term of the host that the request is meant for. The host of any other term drops the
+    request, so a duplicate that arrives after a host migration is harmless. The fields `session`, `number` and
+    `answered_below` let the cluster recognize a retried request; see `Caller`.
     """
 
     term: Term
@@ -77,7 +78,10 @@ class Ask:
 
 @immutable
 class KeyedAsk:
-    """An application request with an idempotency key, so that it is applied once even if its sender restarts."""
+    """A request from the application that carries an idempotency key.
+
+    The key ensures that the request is applied only once, even if the sender restarts and sends it again.
+    """
 
     term: Term
     session: int
@@ -95,9 +99,9 @@ class Verdict(IntEnum):
     UNKNOWN = 3
     """The request is older than the deduplication window, so the host cannot know whether it was applied."""
     WAITING = 4
-    """The application on the host has not yet decided whether to admit the joiner.
+    """The request asked to admit a joiner, but the host's application has not approved or refused it yet.
 
-    The request had no effect, and the sender should retry it as a new request.
+    The request had no effect. The sender should ask again later, in a new request.
     """
     MISUSED = 5
     """The idempotency key was already used for a request with a different body."""
@@ -190,7 +194,10 @@ class JoinRequest:
 
 @immutable
 class JoinAsWitness(JoinRequest):
-    """A `JoinRequest` from a witness. Older members that do not know this message kind drop it."""
+    """A `JoinRequest` from a witness, a member that votes but never becomes the host.
+
+    Members that run an older version of the library do not know this message type, and drop the message.
+    """
 
 
 @immutable
@@ -203,8 +210,8 @@ class JoinAccepted:
     secrets: Annotated[tuple[Secrets, ...], MaxSize(SECRETS_MAX)]
     """The cluster's shared secrets, newest version first.
 
-    On the wire, this message carries only the newest version. The joiner also saves the message in its storage,
-    and that copy keeps older versions too.
+    A message that is sent over the network contains only the newest version. The joiner also saves a
+    `JoinAccepted` in its storage, and the saved one can contain older versions too.
     """
     generation: Generation
     members: tuple[MemberInfo, ...]
@@ -212,7 +219,10 @@ class JoinAccepted:
     version: Version
     """The cluster's version of the game rules."""
     level: Level
-    """The cluster's feature level, which determines the library features that its members may use."""
+    """A version number for the library's own protocol features.
+
+    Members may use only the features that exist at this level.
+    """
 
 
 @immutable
@@ -235,9 +245,10 @@ class Lineage:
     """
 
     line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
-    """The sender's generation (history branch), followed by the generations it was forked from, newest first.
+    """The branch of the cluster's history that the sender is on, followed by that branch's ancestors.
 
-    The item for the sender's own generation gives the current end of the sender's log.
+    The items are ordered newest first. Each ancestor records the log position at which it was forked. The first
+    item records the current end of the sender's log instead.
     """
     has_host: bool
     """Whether the sender's generation (branch of the cluster's history) currently has a host."""
