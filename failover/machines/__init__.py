@@ -3,15 +3,16 @@
 Layout:
 
 - `open_dictionary` and `open_queue` open a member and yield a handle for trio programs. `start_dictionary` and
-  `start_queue` are synchronous context managers for programs with their own main loop. The handles live in
-  `dictionary`, `queue` and the corresponding `_thread` modules. They are thin: all shared data is in the member's
-  replicated state.
+  `start_queue` are synchronous context managers for programs with their own main loop. The handles are defined in
+  `dictionary`, `queue` and the corresponding `_thread` modules. A handle is a thin wrapper, because all shared
+  data is in the member's replicated state.
 - `dictionary_machine` and `queue_machine` (with `queue_state` and `queue_snapshot`) are the state machines. They
-  store size-limited bytes and validate everything in `apply`, so their behavior does not depend on which member is
-  the host.
+  store keys and values as byte strings of limited size. They validate every command in `apply`, which runs on all
+  members, so it does not matter which member is the host.
 - `rules` is for games whose state is a small dictionary: the game only implements a move handler.
-- `tree` is the immutable sorted map that both state machines are built on. `coding` has the codecs and the command
-  parser, `chunks` splits snapshots into chunks, and `changes` notifies the handles of each new view.
+- `tree` is the immutable sorted map that both state machines are built on.
+- `coding` has the codecs and the command parser, and `chunks` splits snapshots into chunks.
+- `changes` notifies the handles when the state changes.
 
 These modules use the library through its public API, like any application. See docs/how-to/use-a-ready-machine.md
 for examples.

@@ -1,8 +1,9 @@
-"""Change notification, errors and reply encoding shared by the built-in state machines and their handles.
+"""Change notification, errors and reply encoding, shared by the dictionary and the queue.
 
-After each batch of commands, the library calls the state machine's `view` method in the member's thread, and that
-method notifies the listeners. The returned view holds a reference to the listener registry. A handle, such as a
-`Dictionary`, can therefore reach the registry through `member.state` and subscribe to changes.
+After each batch of commands, the library calls the state machine's `view` method in the member's thread. That
+method calls every listener in the state machine's `Listeners` registry. The view that it returns becomes
+`member.state`, and holds a reference to the registry. This is how a `Dictionary` or a `Queue` finds the registry
+in order to subscribe to changes.
 """
 
 from __future__ import annotations
@@ -46,10 +47,10 @@ class Listeners:
     def __init__(self) -> None:
         self._listeners: dict[object, Callable[[], None]] = {}
         self.is_used = False
-        """True while a `Queue` is open on this member, to prevent a second `Queue` from being opened.
+        """True while a `Queue` is open on this member, so that a second `Queue` can be refused.
 
-        The state machine would mistake the second `Queue` for a restarted process and remove the first one's
-        consumer.
+        If a member registers a second consumer, the state machine assumes that the member has restarted, and
+        removes the first consumer.
         """
 
     def notify(self) -> None:
@@ -89,8 +90,10 @@ async def wait_for_index(
 ) -> None:
     """Wait until this member has applied the command at log index `reached`.
 
-    `index` is a function that returns the last applied log index. `reached` comes from the command's reply, so the
-    command is already committed. This function therefore returns normally even if the member stops first.
+    `index` is a function that returns the last applied log index.
+
+    If the member stops first, this function returns instead of raising `Closed`. The caller took `reached` from
+    the command's reply, so the command has succeeded in any case.
     """
     with suppress(failover.Closed):
         await wait_until(member, listeners, lambda: index() >= reached)

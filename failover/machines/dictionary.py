@@ -53,7 +53,7 @@ class Reads(Generic[K, V]):
 
     @property
     def view(self) -> DictionaryView[K, V]:
-        """An immutable view of the whole dictionary, as currently applied on this member."""
+        """An immutable view of this member's copy of the whole dictionary."""
         return cast("DictionaryView[K, V]", self._source.state)
 
     picture = view  # the old name of `view`, kept for compatibility
@@ -148,10 +148,13 @@ class Dictionary(Reads[K, V]):
     ) -> T:
         """Run `function` as an optimistic read-modify-write transaction and return its result.
 
-        `function` receives a `Draft`, which it reads and writes like a dict. If any key that it read has changed
-        by the time its writes are applied, nothing is written and it is called again with a newer draft. Because
-        it may run several times, it should have no other side effects. If it raises an exception, nothing is
-        written, and the exception propagates once its reads are confirmed to be current.
+        `function` receives a `Draft`, which it reads and writes like a dict. The writes are applied only if none
+        of the keys that were read have changed in the meantime. Otherwise, `function` is called again with a newer
+        draft. It can therefore run several times, and should have no other side effects.
+
+        If `function` raises an exception, nothing is written. The exception propagates only if the keys that were
+        read are unchanged. Otherwise, `function` is called again, because stale data may have caused the
+        exception.
 
         Example:
             >>> def pay(draft):
@@ -163,7 +166,8 @@ class Dictionary(Reads[K, V]):
             draft, failure = Draft(self.view), None
             try:
                 result = function(draft)
-            # A stale read may be the cause, because this member can lag behind the host.
+            # Do not raise the error yet. This member can lag behind the host, so `function` may have failed only
+            # because it read stale values.
             except Exception as error:
                 failure = error
             if await self._send(draft.command(with_writes=failure is None), timeout):
@@ -207,10 +211,11 @@ class Dictionary(Reads[K, V]):
 
 
 class Draft(Generic[K, V]):
-    """The transaction that `Dictionary.update` passes to your function, to be read and written like a dict.
+    """The transaction that `Dictionary.update` passes to your function. Read and write it like a dict.
 
-    Reads see a fixed view of the dictionary, plus the draft's own pending writes. The writes are applied only if
-    every key that was read, including absent keys, is unchanged. A draft does not support iteration.
+    Reads return the values that the dictionary had when the draft was created, unless the draft has overwritten
+    them. The writes are applied only if none of the keys that were read have changed. A key that was absent must
+    still be absent. A draft does not support iteration.
     """
 
     def __init__(self, picture: DictionaryView[K, V]) -> None:

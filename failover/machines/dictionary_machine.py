@@ -29,7 +29,7 @@ VALUE_SIZE_MAX = 60_000
 KEYS_MAX = 256
 """The maximum number of conditions in one transaction, and also the maximum number of writes."""
 ENTRY_COST = 100
-"""The bytes that each key adds to the dictionary's size beyond its data, to cover Python's memory overhead."""
+"""Python's approximate memory overhead per key, in bytes. It counts toward the size limit."""
 SIZE_MAX = 64 * 1024 * 1024
 VALUE_HASH_SIZE = 16
 
@@ -95,7 +95,10 @@ def decode_untrusted(data: bytes) -> Command:
 
 
 def value_hash(value: bytes | None) -> bytes:
-    """Return the hash of `value` that a transaction's condition compares, or all zeros for None (absent key)."""
+    """Return the hash of `value`, or all zeros if `value` is None, which stands for an absent key.
+
+    A transaction's conditions contain these hashes instead of the expected values.
+    """
     return (
         bytes(VALUE_HASH_SIZE) if value is None else hashlib.blake2b(value, digest_size=VALUE_HASH_SIZE).digest()
     )

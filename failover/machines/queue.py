@@ -1,9 +1,11 @@
-"""The replicated queue's API for trio programs: add items, deliver each to one consumer, and acknowledge them.
+"""The replicated queue's API for trio programs.
 
-`get` waits until this member's copy of the queue shows an item in the topic, and only then contacts the host. If
-two consumers compete for an item, the one whose command comes first in the log gets it. A background task
-periodically renews this process's hold on its items, so that they are not redelivered. The task also removes
-consumers that have disappeared.
+Producers add items, and each item is delivered to one consumer, which acknowledges it. `get` waits until this
+member's copy of the queue shows an item in the topic, and only then asks the host for the item. If two consumers
+ask for the same item, the consumer whose command comes first in the log gets it.
+
+The items of an unresponsive consumer are redelivered after a timeout. A background task periodically restarts that
+timeout for this process. The task also removes consumers that have timed out or left the cluster.
 
     async with failover.machines.open_queue(storage="jobs.db", create=True) as queue:
         await queue.put("mail", {"to": "ann"})
@@ -55,7 +57,7 @@ OVERDUE_S = 2.0
 The delay lets the host remove the consumer first.
 """
 RELEASE_TIMEOUT_S = 1.0
-"""How long to wait, in seconds, for unacknowledged items to return to the queue when a `with` block exits."""
+"""How many seconds a closing `Queue` waits for the host to take back its unacknowledged items."""
 MEMBER_ID_SIZE = 32
 
 
@@ -109,7 +111,8 @@ class Item:
         Raises the same errors as `done`. The item is returned even if the call is canceled.
         """
         self._check()
-        self._is_settled = True  # if the item is redelivered to this process, it gets a new `Item` object
+        # This object is never used again. A redelivery creates a new `Item`, even in the same process.
+        self._is_settled = True
         await self._queue.give_back(self._consumer, self.number)
 
     give_back = nack  # the old name of `nack`, kept for compatibility
@@ -152,7 +155,8 @@ class _BackgroundCall(Generic[T]):
             self.result = await function()
         except failover.FailoverError as error:
             self._error = error
-        # The queue was closed, but a task outside the queue's `with` block may still be waiting for this call.
+        # This task is canceled when the queue closes. The caller can be a task outside the queue's `with` block,
+        # which is not canceled, so give it an error to raise.
         except trio.Cancelled:
             self._error = failover.Closed("the queue was closed; any held items are returned for redelivery")
             raise
@@ -185,7 +189,7 @@ class Queue:
 
     @property
     def view(self) -> QueueView:
-        """An immutable view of the queue, as currently applied on this member, with item counts per topic."""
+        """An immutable view of this member's copy of the queue, with item counts per topic."""
         return cast(QueueView, self.member.state)
 
     picture = view  # the old name of `view`, kept for compatibility
@@ -240,7 +244,11 @@ class Queue:
                 return item
 
     async def _take(self, topic: str, coded: bytes) -> Item | None:
-        """Request an item in a background task, so that the reply is handled even if the caller is canceled."""
+        """Ask the host for an item. Return None if another consumer emptied the topic first.
+
+        The request runs in a background task. If the caller is canceled, the reply is still received, and the item
+        is returned to the queue.
+        """
         call = self._start_background(partial(self._request_item, topic, coded))
         try:
             return await call.wait()
@@ -272,8 +280,8 @@ class Queue:
             if code == NO_CONSUMER:
                 self._clear_registration(consumer)
                 continue
-            # Either this consumer or a faster one took the item. In both cases, wait until this member has applied
-            # the command, so that `get` no longer sees the item as available.
+            # Wait until this member's copy of the queue shows that the item was taken, whether by this consumer or
+            # by another. Otherwise, `get` would see the item as available and request it again.
             await self._wait_applied(index)
             self.member.check_open()
             if code == EMPTY:
@@ -283,11 +291,17 @@ class Queue:
             return Item(self, consumer, topic, number_, body)
 
     async def finish(self, taker: bytes, item: int) -> None:
-        """Acknowledge item number `item` for the consumer whose key is `taker`. Use `Item.done` instead."""
+        """Acknowledge the item with the number `item`, which the consumer with the key `taker` holds.
+
+        Applications should call `Item.done`, which calls this method.
+        """
         await self._settle(queue_machine.FINISH, taker, item)
 
     async def give_back(self, taker: bytes, item: int) -> None:
-        """Return item number `item`, held by the consumer `taker`, to the queue. Use `Item.nack` instead."""
+        """Put back the item with the number `item`, which the consumer with the key `taker` holds.
+
+        Applications should call `Item.nack`, which calls this method.
+        """
         await self._start_background(partial(self._settle, queue_machine.BACK, taker, item)).wait()
 
     async def _settle(self, kind: int, consumer: bytes, item: int) -> None:
@@ -306,9 +320,9 @@ class Queue:
     # --- consumer registration and keepalive ---
 
     async def _ensure_registered(self) -> bytes:
-        """Return the key that identifies this process as a consumer, registering the process first if needed.
+        """Return this process's consumer key. Register the process as a consumer first, if necessary.
 
-        Registering also removes any consumer that this member registered before it was restarted.
+        If an earlier process of this member left a consumer behind, registering removes that consumer.
         """
         async with self._registration_lock:
             self._check()
@@ -336,9 +350,9 @@ class Queue:
     async def tend(self) -> None:
         """Run the queue's background maintenance. `use_queue` starts this task automatically.
 
-        If this member registered a consumer before it was restarted, the task first replaces that consumer. The
-        task then periodically renews this process's hold on its items, so that they are not redelivered, and
-        removes consumers that have expired or left the cluster.
+        If an earlier process of this member left a consumer behind, the task first replaces that consumer. The
+        task then periodically restarts this process's visibility timeout, so that its items are not redelivered.
+        It also removes consumers that have timed out or whose member has left the cluster.
         """
         with suppress(failover.FailoverError):
             await self.member.read_barrier()
@@ -351,7 +365,8 @@ class Queue:
                 await self._remove_dead_consumers()
             except failover.Closed:
                 return
-            except failover.FailoverError:  # the cluster has no host at the moment
+            # The cluster has no host at the moment, so try again on the next iteration.
+            except failover.FailoverError:
                 continue
 
     async def _renew(self) -> None:
@@ -390,9 +405,9 @@ class Queue:
             await self._request(encode(queue_machine.TIDY, number(len(gone), 1), *gone), self._hold_s / 3)
 
     async def say_goodbye(self) -> None:
-        """Close this queue handle and unregister its consumer.
+        """Close this `Queue`, and unregister this process as a consumer.
 
-        If a host is reachable, the items that the consumer still holds are returned to the queue.
+        If a host is reachable, any unacknowledged items return to the queue.
         """
         self._is_closed = True
         self.view.hub.notify()
@@ -407,9 +422,10 @@ class Queue:
 
 
 def _is_member_id(owner: bytes) -> bool:
-    """Return True if `owner`, the id that a consumer was registered under, is a member id.
+    """Return whether `owner`, the id under which a consumer registered, is a member id.
 
-    Other consumers, such as HTTP clients, are not members, so they are removed only when they time out.
+    Some consumers, such as HTTP clients, are not members. They never appear in the member list, so they must not
+    be mistaken for members that have left. They are removed only when they time out.
     """
     return len(owner) == MEMBER_ID_SIZE
 
@@ -426,14 +442,13 @@ def _topic(topic: str) -> bytes:
 
 @asynccontextmanager
 async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> AsyncIterator[Queue]:
-    """Yield a `Queue` handle for an open member. Unacknowledged items return to the queue when the block exits.
+    """Yield a `Queue` for an open member. Unacknowledged items return to the queue when the block exits.
 
     Args:
         member: A member that was opened with a `QueueMachine`.
-        hold_s: The visibility timeout, from 1 to 3,600 seconds of cluster time (which pauses while there is no
-            host). If this process is unresponsive for this long, the items that it holds are redelivered. A
-            running process renews its hold automatically, so this does not limit the time spent processing an
-            item.
+        hold_s: The visibility timeout, from 1 to 3,600 seconds. If this process is unresponsive for that long, the
+            items that it holds are redelivered. Time without a host does not count. A running process restarts the
+            timeout automatically, so it can take as long as it needs to handle an item.
 
     Raises:
         UsageError: If the member does not run a `QueueMachine`, the member already has a `Queue`, or `hold_s` is

@@ -1,10 +1,12 @@
-"""The replicated queue's state machine, which tracks items by topic and the consumers that hold them.
+"""The replicated queue's state machine, which tracks items and the consumers that hold them.
 
-An item is ready, held by one consumer, or acknowledged and deleted. A consumer (a "taker" in the public API) is
-one process of one member, and it chooses its own visibility timeout in cluster time. It is removed when that
-timeout expires, when it unregisters, or when a newer process of the same member registers. Its items then become
-ready again at their original positions. Items are therefore delivered in FIFO order to one consumer at a time, and
-are redelivered only if that consumer is removed or returns them.
+An item is either ready for delivery or held by one consumer. An acknowledged item is deleted. The items of a topic
+are delivered in FIFO order.
+
+A consumer (a "taker" in the public API) is one process of one member. Each consumer chooses its own visibility
+timeout, which is measured on the cluster's replicated clock. A consumer is removed when its timeout expires, when
+it unregisters, or when a newer process of the same member registers. Its items then become ready again at their
+original positions. An item is redelivered only if its consumer is removed or returns the item.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ PUT, HELLO, TAKE, FINISH, BACK, RENEW, TIDY, BYE = range(1, 9)
 
 
 def encode(kind: int, *parts: bytes) -> bytes:
-    """Encode a queue command of the given kind."""
+    """Encode a queue command: one byte for the command type `kind`, followed by `parts`."""
     return number(kind, 1) + b"".join(parts)
 
 
@@ -81,7 +83,8 @@ class QueueMachine:
             if kind not in self._kinds:
                 raise failover.MalformedBytes("unknown command kind")
             return self._kinds[kind](reader, context.sender or b"")
-        except failover.MalformedBytes:  # the command handlers raise this before they change anything
+        # The handlers parse the whole command first, so it has not changed the state.
+        except failover.MalformedBytes:
             return self._reply(MALFORMED)
 
     def view(self) -> QueueView:
@@ -106,7 +109,10 @@ class QueueMachine:
             self._hash.add(key, taker.encode())
 
     def digest(self) -> bytes:
-        """Return a 16-byte digest of the contents, the log index and the cluster time, in constant time."""
+        """Return a 16-byte digest of the queue's contents, the log index and the cluster's clock.
+
+        The cost does not depend on the size of the queue.
+        """
         return self._hash.digest(number(self._state.index), number(self._state.time_us))
 
     # --- command handlers: each parses its whole command before changing any state ---
@@ -173,7 +179,8 @@ class QueueMachine:
     def _tidy(self, reader: Reader, sender: bytes) -> bytes:
         """Remove the consumers that the command lists.
 
-        The sender's right to remove them is not checked, because a malicious member could take every item anyway.
+        Any member may remove any consumer. A permission check would add no security, because a malicious member
+        could simply take every item.
         """
         gone = [reader.take_untrusted(8) for _ in range(reader.number_untrusted(1, GONE_MAX))]
         reader.end_untrusted()
@@ -203,9 +210,9 @@ class QueueMachine:
         state.counts = state.counts.put(item.topic, (state.counts.get(item.topic) or 0) + 1)
 
     def _release_requested(self, reader: Reader, sender: bytes) -> Item | None:
-        """Release the item named in the command from its consumer, and return the item.
+        """Parse a consumer key and an item number from `reader`, and end the consumer's hold on that item.
 
-        Returns None if that consumer does not hold the item.
+        Returns the item, or None if the consumer does not hold it.
         """
         key, item_number = reader.take_untrusted(8), reader.take_untrusted(8)
         reader.end_untrusted()
@@ -221,7 +228,10 @@ class QueueMachine:
         self._hash.remove(held)
 
     def _touch_consumer(self, key: bytes, sender: bytes) -> bool:
-        """Restart a consumer's timeout. Return False if it does not exist or does not belong to `sender`."""
+        """Restart the timeout of the consumer with the key `key`.
+
+        Returns False if there is no such consumer, or if the consumer does not belong to `sender`.
+        """
         consumer = self._state.consumers.get(key)
         if consumer is None or consumer.member != sender:
             return False
@@ -241,8 +251,8 @@ class QueueMachine:
         for key, consumer in state.consumers.items():
             if consumer.until_us <= state.time_us:
                 self._remove_consumer(key)
-        # If there are no consumers, this is 0. The next command then scans again, and so takes into account any
-        # consumer that has registered since.
+        # Skip further scans until the earliest timeout. With no consumers, use 0 so that the next command scans
+        # again. Otherwise, the timeout of a consumer that registers later would be missed.
         self._due_us = min((consumer.until_us for _, consumer in state.consumers.items()), default=0)
 
     def _remove_consumer(self, key: bytes) -> None:

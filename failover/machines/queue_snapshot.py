@@ -1,4 +1,4 @@
-"""Serializes the replicated queue's state to a snapshot, and parses it again."""
+"""Writes and reads snapshots of the replicated queue's state."""
 
 from __future__ import annotations
 

@@ -45,11 +45,14 @@ class QueueThread:
         return self.member.run(lambda _: self._queue.put(topic, value, timeout=timeout))
 
     def get(self, topic: str, *, timeout: float = float("inf")) -> Future[Item | None]:
-        """Return a future for the oldest item in `topic`, or for None if no item arrives within `timeout` seconds.
+        """Take the oldest item in `topic`, and return a future for it. See `Queue.get`.
 
-        Canceling the future does not cancel the request, so this process could still take an item and hold it. Use
-        `timeout` to stop waiting instead. If the member is closed during the call, the future raises
-        `OutcomeUnknown` and any item that was taken is redelivered. See `Queue.get`.
+        The future's result is None if no item arrives within `timeout` seconds. Use `timeout` to limit the wait,
+        instead of canceling the future. Canceling does not withdraw the request, so this process could take an
+        item that your code never sees.
+
+        If the member is closed during the call, the future raises `OutcomeUnknown`. Any item that the call took is
+        then redelivered.
         """
 
         async def get(_: failover.Member) -> Item | None:
@@ -102,5 +105,6 @@ def start_queue(
             yield QueueThread(member, opened.result())
         finally:
             member.run(close)
-            # Wait for the queue to close. It waits at most `RELEASE_TIMEOUT_S` for the host, so allow twice that.
+            # Wait for the queue to close. Closing takes up to `RELEASE_TIMEOUT_S`, and doubling that leaves a
+            # margin.
             living.exception(2 * RELEASE_TIMEOUT_S)

@@ -67,7 +67,8 @@ class Rules:
         except (MemoryError, RecursionError):
             raise
         except Exception as error:
-            # MalformedBytes just means that the move could not be decoded.
+            # Do not log MalformedBytes. It means that a player sent an undecodable move, not that `play` has a
+            # bug.
             if not isinstance(error, MalformedBytes):
                 log.warning(
                     "%s.play raised an exception; the state was rolled back", type(self).__name__, exc_info=error

@@ -121,12 +121,12 @@ def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | No
     while old or new:
         one: Any = old[-1] if old else None
         two: Any = new[-1] if new else None
-        if one is two:  # both trees share this subtree, and all keys before it have been compared, so skip it
+        if one is two:  # the two trees share this subtree, so it contains no differences
             old.pop()
             new.pop()
         elif isinstance(one, _Node) and not (isinstance(two, _Node) and two.height > one.height):
-            # Expand the taller node first, so that a shared subtree reaches the top of both stacks at the same
-            # time.
+            # Expand the taller of the two nodes, because the shorter one may be a shared subtree inside it. Such a
+            # subtree then reaches the top of both stacks intact, and is skipped.
             _expand(old)
         elif isinstance(two, _Node):
             _expand(new)
