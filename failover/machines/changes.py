@@ -118,7 +118,7 @@ def read_reply(data: bytes) -> tuple[int, int, Reader]:
         code, index = MALFORMED, 0
     if code == MALFORMED:
         raise failover.FailoverError(
-            "the command had no effect because a member that runs an older version of the program could "
-            "not parse it; update the program on that member"
+            "the command had no effect: a member that runs an older version of the program could not "
+            "parse it; update that member"
         )
     return code, index, reader

@@ -32,7 +32,9 @@ class ChunkReader:
         self._chunks = iter(chunks)
         self._data = b""
         self._at = 0
-        self.check(self.take(len(form)) == form, "wrong type or format version")
+        self.check(
+            self.take(len(form)) == form, "it was written by another kind of state machine, or in another format"
+        )
 
     def take(self, size: int) -> bytes:
         """Read the next `size` bytes."""

@@ -48,7 +48,9 @@ class Reads(Generic[K, V]):
 
     def __init__(self, member: failover.Member | failover.MemberThread) -> None:
         if not isinstance(member.state, DictionaryView):
-            raise failover.UsageError("this member must be opened with a DictionaryMachine")
+            raise failover.UsageError(
+                "cannot use this member as a dictionary; pass a DictionaryMachine when you open the member"
+            )
         self._source = member
 
     @property

@@ -158,7 +158,9 @@ class _BackgroundCall(Generic[T]):
         # This task is canceled when the queue closes. The caller can be a task outside the queue's `with` block,
         # which is not canceled, so give it an error to raise.
         except trio.Cancelled:
-            self._error = failover.Closed("the queue was closed; any held items are returned for redelivery")
+            self._error = failover.Closed(
+                "the queue was closed during the call; any items that this process held will be redelivered"
+            )
             raise
         finally:
             self.ended.set()
@@ -456,7 +458,9 @@ async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> Async
     """
     view = member.state
     if not isinstance(view, QueueView):
-        raise failover.UsageError("this member must be opened with a QueueMachine")
+        raise failover.UsageError(
+            "cannot use this member as a queue; pass a QueueMachine when you open the member"
+        )
     if not queue_machine.HOLD_MIN_S <= hold_s <= queue_machine.HOLD_MAX_S:
         raise failover.UsageError(f"hold_s must be between 1 and 3600 seconds, got {hold_s}")
     if view.hub.is_used:
