@@ -17,7 +17,10 @@ ADDRESSES_MAX = 8
 This limits how much traffic a malicious member can direct at third parties by advertising their addresses.
 """
 SHORT_ID_SIZE = 12
-"""How many bytes of a member ID a RELAY frame carries. A relayed datagram then fits in 1,200 bytes."""
+"""How many bytes of a member ID a RELAY frame carries.
+
+The ID is shortened so that a relayed datagram fits in 1,200 bytes.
+"""
 LOW_PORT = 1024
 _BROADCAST = ipaddress.ip_address("255.255.255.255")
 
@@ -140,7 +143,11 @@ AnyAddress = Address | RelayedAddress
 
 
 def has_wrong_relay_sender(source: AnyAddress, member: MemberId) -> bool:
-    """Return whether a datagram from `member` came through a relay that attributed it to another member."""
+    """Return whether `source` is a relayed address that names a sender other than `member`.
+
+    `member` is the authenticated sender of the datagram, so a mismatch means that the relay named the wrong
+    sender.
+    """
     return type(source) is RelayedAddress and source.member != short_id(member)
 
 
@@ -154,17 +161,19 @@ def kind_of(address: AnyAddress | None) -> str:
 
 
 def is_safe_target(claimed: Address, own: Iterable[Address]) -> bool:
-    """Return whether it is safe to send to an unverified address that was reported for a member.
+    """Return whether it is safe to send to `claimed`, an unverified address of another member.
 
-    Without this filter, one member could direct the others' traffic at a third party. Multicast and broadcast
-    addresses are always rejected. Loopback is allowed only if all of this member's `own` addresses are loopback,
-    so that it cannot be aimed at services on its own computer. A port below 1024 is allowed only if this member
-    also listens on such a port.
+    Without this check, a malicious member could make its peers send traffic to a third party. `own` contains the
+    addresses of the local member.
+
+    Multicast and broadcast addresses are always rejected. A loopback address is allowed only if all addresses in
+    `own` are loopback addresses, which protects other services on this computer. A port below 1024 is allowed only
+    if an address in `own` also has such a port.
     """
     ip = ip_of(claimed)
     mine = [(ip_of(address), address.port) for address in own]
     if mine and all(each.version != ip.version for each, _ in mine):
-        return False  # this member has no address of that IP version
+        return False  # this member cannot send to an IP version for which it has no address
     if ip.is_multicast or ip.is_unspecified or ip == _BROADCAST or claimed.port == 0:
         return False
     if ip.is_loopback and not all(each.is_loopback for each, _ in mine):

@@ -6,9 +6,10 @@ TYPE_DATA = 4
 TYPE_EXIT_NOTICE = 5
 VERSION = 1
 EXIT_NOTICE_HEADER = bytes([TYPE_EXIT_NOTICE, VERSION, 0, 0])
-"""The header of an exit notice, the datagram with which a watchdog reports that a member's process has died.
+"""The header of an exit notice, the datagram that reports that a member's process has died.
 
-A 32-byte secret follows. It is not encrypted, because the channel keys were lost with the process.
+A separate watchdog process sends the notice. The header is followed by a 32-byte secret, which proves that the
+notice is genuine. The datagram is not encrypted, because only the dead process had the channel keys.
 """
 EXIT_NOTICE_SIZE = len(EXIT_NOTICE_HEADER) + 32
 DATAGRAM_SIZE_MAX = 1152

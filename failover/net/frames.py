@@ -20,7 +20,7 @@ PAD, PING, PONG, MESSAGE = 0, 1, 2, 3
 OPEN, ACCEPT, CHUNK, ACK, END = 4, 5, 6, 7, 8
 ADDRESSES, JOIN = 9, 10
 RELAY, RELAY_REFUSED, SECRETS, UNRELIABLE, CLOSE = 11, 12, 13, 14, 15
-"""SECRETS and CLOSE are reserved frame types. A version that does not implement them drops them."""
+"""Frame type numbers. SECRETS and CLOSE are reserved, and are currently treated as unknown types."""
 PASS_ON, PASSED_ON = 0, 1
 """The two directions of a RELAY frame: from the sender to the relay, and from the relay to the final receiver."""
 
@@ -35,20 +35,27 @@ _UNRELIABLE = Struct("<BB16sQH")
 MESSAGE_SIZE_MAX = FRAMES_SIZE_MAX - _BODY.size
 """The largest encoded message that fits in one datagram, in bytes. A larger one is split into chunks."""
 HEADER_SIZE_MAX = 1024
-"""The size limit of the encoded message that announces a snapshot, in bytes."""
+"""The maximum size of `Open.header`, the message that describes a snapshot being sent, in bytes."""
 BITMAP_SIZE_MAX = 512
-"""The size limit of an ACK bitmap, in bytes. A full bitmap covers the 4,096 chunks after the first missing one."""
+"""The maximum size of the bitmap in an ACK frame, in bytes.
+
+Each bit stands for one chunk, so an ACK can describe up to 4,096 chunks beyond the first missing chunk.
+"""
 DIGEST_SIZE = 32
 """The size of a snapshot's SHA-256 digest, in bytes."""
 CHUNK_SIZE = 1088
-"""The size of every chunk except the last, in bytes.
+"""The size of every chunk of a transfer except the last, in bytes.
 
-It leaves room in the datagram for the OPEN frame that accompanies the first chunks of a large message.
+This size leaves room for an OPEN frame in the same datagram. The first chunks of a large message are sent together
+with such a frame.
 """
 UNRELIABLE_SIZE_MAX = 1024
 """The largest application payload of an UNRELIABLE frame, in bytes. It is never split across datagrams."""
 PING_PADDING = bytes(addresses.PACKED_SIZE_MAX)
-"""Padding that makes a PING as large as the largest PONG, to prevent amplification attacks."""
+"""Padding that makes a PING as large as the largest PONG reply.
+
+An attacker therefore cannot use PINGs to amplify its traffic.
+"""
 
 
 class Ping(NamedTuple):
@@ -71,29 +78,35 @@ class Message(NamedTuple):
 
 
 class Join(NamedTuple):
-    """Carries one encoded message to or from a joiner, which may not use MESSAGE frames until it is a member."""
+    """Carries one encoded message to or from a joiner. MESSAGE frames are reserved for members."""
 
     body: bytes
 
 
 class Open(NamedTuple):
-    """Starts the chunked transfer of a snapshot or a batch (a message too large for one datagram)."""
+    """Starts a transfer in chunks, of either a snapshot or a message that is too large for one datagram."""
 
     transfer: int
     is_snapshot: bool
     size: int
-    """The content size in bytes. It is untrusted, so no memory is allocated based on it."""
-    digest: bytes
-    """The SHA-256 digest of a snapshot, or empty if the content is a large message.
+    """The size of the data to be transferred, in bytes.
 
-    The receiver also uses the digest to find an interrupted transfer of the same snapshot and resume it.
+    The sender could lie about the size, so the receiver does not allocate that much memory in advance.
+    """
+    digest: bytes
+    """The SHA-256 digest of the snapshot being transferred. Empty if the transfer is a large message.
+
+    If an earlier transfer with the same digest was interrupted, the receiver resumes that transfer.
     """
     header: bytes
-    """The encoded message that announces a snapshot, or empty if the content is a large message."""
+    """The encoded message that describes the snapshot. Empty if the transfer is a large message."""
 
 
 class Accept(NamedTuple):
-    """Accepts a snapshot transfer, and lists the chunks that the receiver already has, as an ACK does."""
+    """The receiver's agreement to a snapshot transfer.
+
+    `below` and `bitmap` list the chunks that the receiver already has, in the same format as in `Ack`.
+    """
 
     transfer: int
     below: int
@@ -138,9 +151,15 @@ class Direction(IntEnum):
     MEMBER = 0
     """From one member to another."""
     TO_HOST = 1
-    """From a member to the host's server function. The frame's generation and term fields identify the host."""
+    """From a member to the server function, the application code that runs on the host.
+
+    The `generation` and `term` fields of the frame specify which host the message is meant for.
+    """
     FROM_HOST = 2
-    """From the host's server function to a member. The frame's generation and term fields identify the host."""
+    """From the server function, the application code that runs on the host, to a member.
+
+    The `generation` and `term` fields of the frame specify which host sent the message.
+    """
 
 
 class Unreliable(NamedTuple):
@@ -160,7 +179,11 @@ class Relay(NamedTuple):
     """Carries a whole datagram to or from a relay."""
 
     direction: int
-    """`PASS_ON` to have the relay forward the datagram to `member`, or `PASSED_ON` if `member` sent it."""
+    """Which leg of the route this frame is on.
+
+    `PASS_ON` asks the relay to forward the datagram to `member`. `PASSED_ON` means that the relay is delivering a
+    datagram from `member`.
+    """
     member: bytes
     """The `addresses.short_id` of the member at the far end of the route."""
     datagram: bytes
@@ -276,9 +299,13 @@ def sole_message(data: bytes) -> bytes | None:
 
 
 def parse_untrusted(data: bytes) -> tuple[list[Frame], int | None]:
-    """Return the frames of a datagram, and the unknown frame type that stopped the parsing, if any.
+    """Parse the frames of a decrypted datagram.
 
-    Raises MalformedBytes if a known frame is truncated or out of bounds. None of the frames may then take effect.
+    Returns the frames and None. If an unknown frame type is found, parsing stops, and that type is returned in
+    place of None.
+
+    Raises MalformedBytes if a frame is truncated or has a field that is out of range. The caller must then drop
+    the whole datagram.
     """
     found: list[Frame] = []
     offset, size = 0, len(data)

@@ -1,11 +1,14 @@
 """An encrypted channel: the keys and counters that result from a handshake.
 
-A channel encrypts (seals) and decrypts (opens) DATA datagrams, and treats their frames as opaque bytes. The
-layout, by byte offset, is:
+A channel encrypts (seals) and decrypts (opens) DATA datagrams. It does not parse the frames inside them. A DATA
+datagram has this layout:
 
-    0: type 4, version, 0, 0 · 4: receiver index u32 · 8: counter u64 · 16: ciphertext and tag
+    bytes 0-3     the type (4), the version and two zero bytes
+    bytes 4-7     the receiver index (u32), which identifies the channel
+    bytes 8-15    the counter (u64)
+    bytes 16-     the ciphertext and the authentication tag
 
-The first 16 bytes are the associated data. The nonce is four zero bytes followed by the counter.
+The first 16 bytes are the AEAD associated data. The nonce is four zero bytes followed by the counter.
 """
 
 from __future__ import annotations
@@ -25,9 +28,9 @@ if TYPE_CHECKING:
     from failover.net.crypto.handshake import InitiationPayload
 
 COUNTER_MAX = 2**60
-"""The most datagrams that may be encrypted with one key.
+"""The maximum number of datagrams that may be encrypted with one key (WireGuard paper, section 6.1).
 
-A rekey starts much earlier, after 2**40 datagrams at the latest (WireGuard paper, section 6.1).
+In practice this limit is not reached, because a new handshake starts after at most 2**40 datagrams.
 """
 REKEY_AFTER_DATAGRAMS = 2**40
 
@@ -79,7 +82,11 @@ class Channel:
         self.counter = 0
         """The counter of the next outgoing datagram. It is the nonce, so it must never repeat under one key."""
         self.bytes_sealed = self.bytes_opened = self.datagrams_opened = 0
-        """Traffic totals. The byte counts cover frames only; `peer.traffic` adds the headers and tags."""
+        """How much traffic this channel has encrypted (sealed) and decrypted (opened).
+
+        The byte counts include only the plaintext. The `peer.traffic` module adds the size of the headers and
+        tags.
+        """
         self.local_index = local_index
         self.initiated = initiated
         """Whether this side started the handshake that created the channel."""
@@ -87,22 +94,26 @@ class Channel:
         """Whether the peer has proved that it holds the channel's keys. Nothing may be sent before then."""
         self.created = created
         self.retire_at = float("inf")
-        """When the channel stops accepting datagrams. It is infinity until a newer channel replaces it."""
+        """The time at which this channel stops accepting datagrams.
+
+        The value is infinity until a newer channel replaces this one.
+        """
         self.peer_incarnation = peer_incarnation
         self.generation = generation
         """The peer's generation (its branch of the cluster's history) at the time of the handshake."""
         self.address = address
         """The source address of the peer's handshake datagram."""
         self.claims = claims
-        """What the peer stated about itself when it started the handshake.
+        """The payload of the peer's handshake initiation, or None if this side started the handshake.
 
-        It is trusted only once `confirmed` is true.
+        The payload could be forged, so it must not be trusted until `confirmed` is true.
         """
 
     def seal(self, frames: bytes) -> bytes:
         """Encrypt `frames` into a DATA datagram.
 
-        `frames` must be at most `FRAMES_SIZE_MAX` bytes, or 48 bytes more if it is a RELAY frame.
+        `frames` must be at most `FRAMES_SIZE_MAX` bytes long. The limit is 48 bytes higher for a RELAY frame,
+        which wraps another datagram.
         """
         counter = self.counter
         assert self.confirmed and counter < COUNTER_MAX and len(frames) <= RELAYING_SIZE_MAX - 32
@@ -131,5 +142,8 @@ class Channel:
         return frames
 
     def delivery_counts(self) -> tuple[int, int]:
-        """Return (received, sent) counts for the peer's last thousand or so datagrams, to estimate loss."""
+        """Return how many of the peer's recent datagrams arrived, and how many the peer sent.
+
+        The counts cover about the last 1,000 datagrams, and are used to estimate packet loss.
+        """
         return self._replay.delivery_counts()

@@ -1,14 +1,21 @@
-"""Cookies validate a source address before the responder spends time on a key exchange (WireGuard, 5.3).
+"""Handshake cookies, with which an initiator proves that its source address is not spoofed.
 
-Under load, the responder answers an initiation with a 64-byte COOKIE datagram instead of processing it. The cookie
-is a 16-byte MAC of the source address that only the responder can compute. The initiator then retransmits its
-initiation with a `mac2` keyed with the cookie. An attacker who spoofs a source address never receives the cookie,
-and a real address can be rate limited. The layout, by byte offset, is:
+The design is from section 5.3 of the WireGuard paper. A key exchange is expensive, so a responder under load first
+replies to an initiation with a 64-byte COOKIE datagram. The cookie is a 16-byte MAC of the source address, and
+only the responder can compute it. The initiator then retransmits its initiation and adds `mac2`, a MAC that uses
+the cookie as its key. An attacker that spoofs its address never receives the cookie. An attacker that uses its
+real address can be rate limited.
 
-    0: type 3, version, 0, 0 · 4: receiver index u32 · 8: nonce 24 · 32: encrypted cookie 32
+A COOKIE datagram has this layout:
 
-The cookie is encrypted with XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha-03), because 12 bytes are too few for
-random nonces. The associated data is the initiation's `mac1`, which binds the COOKIE to that one datagram.
+    bytes 0-3      the type (3), the version and two zero bytes
+    bytes 4-7      the receiver index (u32)
+    bytes 8-31     the nonce
+    bytes 32-63    the encrypted cookie
+
+The cookie is encrypted with XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha-03), because ChaCha20's 12-byte nonce is
+too short to be chosen at random. The associated data is the initiation's `mac1`, so a COOKIE is valid only as a
+reply to that initiation.
 """
 
 from __future__ import annotations
@@ -48,9 +55,10 @@ _SIGMA = Struct("<4I").unpack(b"expand 32-byte k")
 def hchacha20(key: bytes, nonce: bytes) -> bytes:
     """Derive a 32-byte subkey from a 32-byte key and a 16-byte nonce (XChaCha draft, section 2.2).
 
-    HChaCha20 outputs words 0 to 3 and 12 to 15 of the ChaCha20 state after 20 rounds. ChaCha20 outputs the whole
-    state after adding the initial state to it. The initial values of those eight words are public (the constants
-    and the nonce), so subtracting them from the ChaCha20 keystream gives the HChaCha20 result.
+    This function computes HChaCha20 from ordinary ChaCha20. Both run the same 20 rounds on the same initial state.
+    HChaCha20 then outputs words 0 to 3 and 12 to 15 of the result. ChaCha20 instead adds the initial state to the
+    result, and outputs all words. The initial values of the eight words are known: they are the constants and the
+    nonce. Subtracting those values from the ChaCha20 keystream therefore gives the output of HChaCha20.
     """
     stream = Cipher(algorithms.ChaCha20(key, nonce), mode=None).encryptor().update(bytes(64))
     words = _WORDS.unpack(stream)
@@ -70,16 +78,17 @@ def xchacha20poly1305(key: bytes, nonce: bytes) -> tuple[ChaCha20Poly1305, bytes
 def cookie_key(responder_static: bytes, entry_key: bytes) -> bytes:
     """Derive the key with which a handshake responder encrypts its cookies.
 
-    Outsiders cannot derive it, because only members and ticket holders know `entry_key`.
+    `entry_key` is a secret that only members and ticket holders know, so outsiders cannot derive the cookie key.
     """
     return blake2s(b"failover cookie" + responder_static + entry_key).digest()
 
 
 class CookieSealer:
-    """Encrypts cookies, using nonces that consist of a fixed random 16-byte prefix and an 8-byte counter.
+    """Encrypts cookies with XChaCha20-Poly1305.
 
-    With a fixed prefix, HChaCha20, by far the most expensive step, runs once rather than for every datagram of a
-    flood. The counter ensures that no nonce repeats.
+    Each nonce is a random 16-byte prefix followed by an 8-byte counter, so no nonce repeats. By far the most
+    expensive step is deriving a subkey from the prefix (HChaCha20). The prefix stays the same so that this step
+    runs only once, and not for every datagram of a flood.
     """
 
     __slots__ = ("_cipher", "_counter", "_nonce_start")

@@ -1,12 +1,14 @@
 """Detects that a member is running from a copy or an old backup of its storage.
 
-Each start of a member's process is an *incarnation*, with an increasing number and a *seal*. The seal is a random
-nonce plus a MAC under the member's private key. The nonce is needed because a restored backup can reuse an
-incarnation number if the clock has stalled.
+Each run of a member's process is called an *incarnation*. It has a number, which increases with every run, and a
+*seal*. The seal is a random nonce plus a MAC that is computed with the member's private key. The number alone is
+not unique, because a restored backup can reuse a number if the system clock has not advanced. The nonce tells two
+such runs apart.
 
-Peers cannot verify seals. They store the newest one for each member, and send it back to a process whose storage
-does not know that incarnation. The process verifies the seal with its own key, so a malicious peer cannot convince
-an honest member that its storage is a copy.
+Each member stores the newest incarnation that it has seen of every peer. If a peer later turns out to have no
+record of that incarnation, the member sends the number and the seal back to the peer. The peer verifies the seal
+with its own private key. A valid seal proves that the peer has also run from another copy of its storage. No other
+member can forge a seal, so a malicious member cannot cause a false alarm.
 """
 
 from __future__ import annotations
@@ -21,17 +23,17 @@ from failover.ids import MemberId, immutable
 NONCE_SIZE, MAC_SIZE = 8, 16
 SEAL_SIZE = NONCE_SIZE + MAC_SIZE
 KNOWN_PEERS_MAX = 256
-"""The most peers whose latest process start (incarnation) is remembered.
+"""The maximum number of peers for which `CopyDetector` remembers the latest process run.
 
-The peer whose entry was updated least recently is evicted first.
+When the limit is exceeded, the least recently updated entry is evicted.
 """
 
 
 @immutable
 class SealedIncarnation:
-    """Identifies one start of a member's process (an incarnation) by a number and a seal.
+    """Identifies one run of a member's process, and proves to that member that the run took place.
 
-    The seal is a random nonce plus a MAC that only that member can compute.
+    The proof, `seal`, is a random nonce plus a MAC that only that member can compute.
     """
 
     incarnation: int
@@ -43,9 +45,10 @@ NO_INCARNATION = SealedIncarnation(0, bytes(SEAL_SIZE))
 
 
 def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> SealedIncarnation:
-    """Add a seal (a nonce and a MAC) to `incarnation`, the number that identifies one start of a process.
+    """Return the run number `incarnation` together with a proof that this member issued it.
 
-    Only the owner of `private_key` can compute the MAC.
+    The proof is `nonce` followed by a MAC of the number and the nonce. Only the owner of `private_key` can compute
+    the MAC.
     """
     packed = incarnation.to_bytes(8, "little") + nonce
     mac = blake2s(packed, key=private_key, person=b"fo run 1", digest_size=MAC_SIZE).digest()
@@ -53,14 +56,15 @@ def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> Seal
 
 
 class CopyDetector:
-    """Detects copied or restored storage by tracking the process starts (incarnations) of members.
+    """Detects that a member's storage is a copy or a restored backup.
 
-    It holds this member's own incarnation and the newest known incarnation of each peer.
+    Each run of a member's process is called an incarnation. The detector holds this member's current incarnation
+    and the newest known incarnation of each peer.
 
     Args:
         private_key: This member's private key.
         own: This member's current incarnation.
-        previous: The number of the previous incarnation according to the storage, or 0 for none.
+        previous: The number of this member's previous incarnation according to its storage, or 0 for none.
         met: The newest known incarnation of each peer, as saved before this member last stopped.
         counters: The counters of dropped datagrams, by reason.
     """
@@ -75,30 +79,34 @@ class CopyDetector:
     ) -> None:
         self.own = own
         self.met = dict(met)
-        """The latest authenticated process start (incarnation) of each peer.
+        """For each peer, the latest run of its process that has completed a handshake with this member.
 
-        It is persisted, so that a peer that runs from copied storage is still detected after this member restarts.
+        This table is saved to storage. A peer that runs from a copy is therefore detected even after this member
+        restarts.
         """
         self.later: SealedIncarnation | None = None
-        """A process start (incarnation) of this member that a peer reported but the storage has no record of.
+        """A run of this member's process that a peer has seen but that the local storage has no record of.
 
-        It proves that the storage is a copy or a backup. Peers that know that incarnation refuse this process, so
-        the process must stop.
+        The value is normally None. Any other value proves that the local storage is a copy or a backup. This
+        process must then stop, because peers that have seen the other run refuse its connections.
         """
         self.on_met: Callable[[], None] = lambda: None
-        """Called when `met`, the table of each peer's latest process start, has changed and should be saved."""
+        """Called whenever the `met` table changes, so that the table can be saved to storage."""
         self.on_later: Callable[[], None] = lambda: None
-        """Called when `later` is set, which proves that this member's storage is a copy or a backup."""
+        """Called when a peer has proved that this member's storage is a copy or a backup (see `later`)."""
         self._private_key = private_key
         self._previous = previous
         self._counters = counters
 
     def of(self, member: MemberId) -> SealedIncarnation:
-        """Return a member's latest known process start, or `NO_INCARNATION` if none is known."""
+        """Return the latest known run of `member`'s process, or `NO_INCARNATION` if none is known."""
         return self.met.get(member, NO_INCARNATION)
 
     def record_incarnation(self, member: MemberId, sealed: SealedIncarnation) -> None:
-        """Record an authenticated process start (incarnation) of a member, if it is the newest so far."""
+        """Record `sealed` as the latest run of `member`'s process, unless a newer run is already known.
+
+        The caller must have authenticated the run through a handshake.
+        """
         if sealed.incarnation > self.of(member).incarnation:
             self.met.pop(member, None)
             self.met[member] = sealed
@@ -107,13 +115,14 @@ class CopyDetector:
             self.on_met()
 
     def on_own_incarnation_reported(self, sealed: SealedIncarnation) -> None:
-        """Handle a peer's report that it has seen another process start (incarnation) of this member.
+        """Handle a peer's claim that this member's storage is a copy.
 
-        The peer is not trusted. The report counts only if its seal, a MAC under this member's own key, is valid.
+        As evidence, the peer sends `sealed`, a run of this member's process that it has seen. The peer is not
+        trusted, so the evidence must pass two checks.
 
-        If the storage was never copied, no incarnation is later than the current one, and none lies between the
-        previous one and the current one. Incarnations up to the previous one are the storage's own history, and
-        are ignored.
+        First, its MAC must be valid under this member's own key. Second, the run must be unknown to the local
+        storage. The storage accounts for the current run, and for all numbers up to that of the previous run. Any
+        other run must have started from another copy of the storage.
         """
         is_foreign = sealed.incarnation > self._previous and sealed != self.own
         proof = seal_incarnation(self._private_key, sealed.incarnation, sealed.seal[:NONCE_SIZE])

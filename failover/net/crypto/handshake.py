@@ -1,7 +1,8 @@
-"""The handshake, and the encoding of its datagrams. docs/reference/wire-format.md has the byte layouts.
+"""The handshake, and the encoding of its datagrams.
 
-The design follows WireGuard. A member's ID is its static X25519 public key, so the initiator knows the responder's
-key in advance, and the Noise IKpsk2 key exchange (`noise`) takes one round trip:
+docs/reference/wire-format.md has the byte layouts. The design follows WireGuard. A member's ID is its static
+X25519 public key, so the initiator knows the responder's key in advance. The Noise IKpsk2 key exchange (`noise`)
+therefore takes one round trip:
 
     initiator                            responder
         | --- INITIATION --------------------> |   checks mac1
@@ -12,19 +13,24 @@ key in advance, and the Noise IKpsk2 key exchange (`noise`) takes one round trip
 
 Each step guards against a different threat:
 
-1. `mac1` is keyed with the receiver's static key and the cluster's entry key, which members and ticket holders
-   have. A datagram from an outsider gets no reply and costs one long hash, however many entry keys are tried.
-2. `mac2` is keyed with a cookie (`cookies`), or is all zeros. A responder under load requires it as proof of the
-   source address before it does any key exchange, and then applies rate limits (`handshake_limits`).
-3. Noise authenticates both static keys and mixes in a pre-shared key (PSK): the cluster's PSK between members, or
-   the invite's secret for a joiner. The prologue binds the handshake to the cluster ID.
-4. The incarnation and attempt numbers in the payload reject replays without a clock (`handshake_replay`), and
-   reveal a storage file that was copied or rolled back (`copy_detection`).
-5. The PSK enters only in the RESPONSE, so an INITIATION does not prove that its sender holds the keys. The
-   responder sends nothing on the new channel, and trusts none of the payload, until valid DATA confirms it.
+1. `mac1` filters out outsiders. Its key is derived from the receiver's static key and from the *entry key*, a
+   secret that only members and ticket holders know. A datagram with an invalid `mac1` gets no reply. Rejecting it
+   is cheap, because its body is hashed only once, even if several versions of the entry key are tried.
+2. `mac2` proves that the source address is not spoofed. Its key is a cookie that the responder sent to that
+   address (`cookies`). Without a cookie, `mac2` is all zeros. A responder under load requires a valid `mac2` and
+   applies rate limits (`handshake_limits`) before it starts a key exchange.
+3. Noise authenticates both static keys and mixes in a pre-shared key (PSK). Members use the cluster's PSK, and a
+   joiner uses its invite's secret. The Noise prologue binds the handshake to the cluster ID.
+4. The payload contains two counters: the incarnation counts process starts, and the attempt counts initiations.
+   They let the responder reject replays without a clock (`handshake_replay`). The incarnation also reveals a
+   storage file that was copied or rolled back (`copy_detection`).
+5. The PSK is mixed in only at the RESPONSE, so an INITIATION does not prove that its sender knows the PSK. The
+   first valid DATA datagram is that proof. Until it arrives, the responder sends nothing on the new channel and
+   does not trust the payload.
 
-INITIATION and RESPONSE are both padded to 1,152 bytes. The handshake thus proves that the path carries full-size
-datagrams, and cannot be used for amplification, because no reply is larger than its request.
+INITIATION and RESPONSE are both padded to 1,152 bytes, so a completed handshake proves that the path carries
+full-size datagrams. No reply is larger than its request, so the handshake cannot be used for amplification
+attacks.
 
 The state machines of the two sides are in `peer.initiator` (retries and backoff) and `peer.responder` (checks).
 """
@@ -62,21 +68,25 @@ class InitiationPayload:
     """The initiator's description of itself, encrypted inside an INITIATION."""
 
     incarnation: int
-    """A number that increases with every start of the member's process.
+    """A number that increases each time the initiator's process starts.
 
-    It is persisted before anything is sent.
+    The initiator saves the number to its storage before it sends any datagram.
     """
     previous_incarnation: int
-    """The `incarnation` number that the initiator had on its previous start, according to its storage.
+    """The value of `incarnation` in the initiator's previous run, according to the initiator's storage.
 
-    A peer that has seen a start between the two can tell that the storage was restored or copied.
+    If the responder has seen a number between this one and `incarnation`, that storage has missed a run. It must
+    then be a copy or a restored backup.
     """
     attempt: int
     """A counter that increases with every INITIATION that this process sends, so that replays can be rejected."""
     version_min: int
     version_max: int
     secrets_version: int
-    """Which version of the cluster's secrets supplies the pre-shared key. It is ignored if `invite_id` is set."""
+    """The version of the cluster's shared secrets from which the pre-shared key is taken.
+
+    This field is ignored if `invite_id` is set.
+    """
     invite_id: bytes
     """The 16-byte ID of the invite that a joiner is using, or all zeros if the initiator is a member.
 
@@ -87,14 +97,16 @@ class InitiationPayload:
     addresses: tuple[Address, ...] = ()
     """Candidate addresses at which the initiator claims to be reachable. They are unverified."""
     seal: bytes = NO_INCARNATION.seal
-    """A nonce and a MAC that authenticate `incarnation`.
+    """A nonce and a MAC that prove that the initiator issued the number `incarnation`.
 
-    Only the initiator can verify them (see `copy_detection`).
+    The responder cannot verify this value. It only stores the value, and sends it back as evidence if the
+    initiator later runs from a copy of its storage. See `copy_detection`.
     """
     generation: Generation = NO_GENERATION
-    """The initiator's generation, which identifies its branch of the cluster's history.
+    """The ID of the branch of the cluster's history that the initiator is on.
 
-    Members of different generations can complete a handshake, but may then exchange only JOIN frames.
+    Members on different branches can complete a handshake. However, the only messages that they may exchange are
+    the ones in JOIN frames, which are used for joining and for comparing histories.
     """
 
     def pack(self) -> bytes:
@@ -138,7 +150,7 @@ class InitiationPayload:
 
     @property
     def run(self) -> SealedIncarnation:
-        """The number that identifies this start of the initiator's process, with the MAC that authenticates it."""
+        """The `incarnation` and `seal` fields as one value, which identifies this run of the initiator."""
         return SealedIncarnation(self.incarnation, self.seal)
 
 
@@ -148,9 +160,10 @@ class ResponsePayload:
 
     incarnation: int
     previous_incarnation: int
-    """The `incarnation` number that the responder had on its previous start, according to its storage.
+    """The value of `incarnation` in the responder's previous run, according to the responder's storage.
 
-    The initiator uses it to detect that the responder's storage was restored or copied.
+    If the initiator has seen a number between this one and `incarnation`, that storage has missed a run. It must
+    then be a copy or a restored backup.
     """
     version: int
     """The protocol version that the responder chose from the range that the initiator supports."""
@@ -160,14 +173,16 @@ class ResponsePayload:
     This tells an initiator behind a NAT its public address.
     """
     seal: bytes = NO_INCARNATION.seal
-    """A nonce and a MAC that authenticate `incarnation`.
+    """A nonce and a MAC that prove that the responder issued the number `incarnation`.
 
-    Only the responder can verify them (see `copy_detection`).
+    The initiator cannot verify this value. It only stores the value, and sends it back as evidence if the
+    responder later runs from a copy of its storage. See `copy_detection`.
     """
     met: SealedIncarnation = NO_INCARNATION
-    """A process start of the initiator that the responder has seen, but the initiator's storage has no record of.
+    """Evidence that the initiator's storage is a copy or a backup, or `NO_INCARNATION` if there is none.
 
-    If this is set, that storage is a copy or a backup, and the RESPONSE is a rejection that creates no channel.
+    The evidence is a run of the initiator's process that the responder has seen, and that the initiator's storage
+    has no record of. A RESPONSE that carries such evidence rejects the handshake, and no channel is created.
     """
 
     generation: Generation = NO_GENERATION
@@ -201,7 +216,7 @@ class ResponsePayload:
 
     @property
     def run(self) -> SealedIncarnation:
-        """The number that identifies this start of the responder's process, with the MAC that authenticates it."""
+        """The `incarnation` and `seal` fields as one value, which identifies this run of the responder."""
         return SealedIncarnation(self.incarnation, self.seal)
 
 
@@ -222,7 +237,8 @@ def mac1_key(receiver_static: bytes, entry_key: bytes) -> bytes:
 def body_digest(datagram: bytes) -> bytes:
     """Hash the part of a handshake datagram that precedes its two MACs, mac1 and mac2.
 
-    Both MACs are computed over this digest, so the datagram is hashed only once even if four MAC keys are tried.
+    Both MACs are computed over this short digest rather than over the datagram. A receiver may have to try four
+    different MAC keys, but still hashes the full datagram only once.
     """
     return blake2s(datagram[:MAC1_OFFSET]).digest()
 

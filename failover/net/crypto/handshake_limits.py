@@ -1,7 +1,8 @@
-"""Load detection and rate limits for incoming initiations, per source and in total.
+"""Detects floods of handshake initiations, and limits their rate per source and in total.
 
-Cookies are required only under load. In that case only sources with a valid cookie reach these limits, so an
-attacker cannot exhaust another address's allowance by spoofing it.
+During a flood, the responder first requires a cookie, which proves that the source address is not spoofed.
+Initiations without a valid cookie then do not count toward the limits. An attacker therefore cannot use up a
+member's allowance by spoofing that member's address.
 """
 
 from __future__ import annotations
@@ -19,15 +20,16 @@ LOAD_PER_S = 20
 Initiations whose first MAC (mac1) is invalid are not counted.
 """
 RATE_ALL, BURST_ALL = 100.0, 200.0
-"""The rate limit (per second, and burst) on handshake initiations from all sources together.
+"""The sustained rate per second, and the burst size, for handshake initiations from all sources.
 
-Each initiation that passes the limit costs a key exchange, which takes about 200 microseconds.
+Each accepted initiation costs a key exchange, which takes about 200 microseconds.
 """
 RATE_SOURCE, BURST_SOURCE = 20.0, 60.0
-"""The rate limit (per second, and burst) on handshake initiations from one source.
+"""The sustained rate per second, and the burst size, for handshake initiations from one source.
 
-The rate must not be below `LOAD_PER_S`. Otherwise, an attacker could spoof a member's address and use up its
-allowance without sending enough to make the responder require cookies.
+The rate must be at least `LOAD_PER_S`, because the responder checks for spoofed addresses only above `LOAD_PER_S`.
+With a lower rate, an attacker could use up a member's allowance with spoofed initiations and never trigger that
+check.
 """
 SOURCES_MAX = 256
 
@@ -43,7 +45,8 @@ class LoadDetector:
     def record(self, now: float) -> bool:
         """Count a handshake initiation, and return True if the responder is under load.
 
-        Initiations over the threshold are counted too, so the responder stays under load until a flood ends.
+        Initiations that arrive under load are counted too, even if they are then dropped. The responder therefore
+        stays under load for as long as a flood lasts.
         """
         moments = self._moments
         is_load = len(moments) == LOAD_PER_S and now - moments[0] < 1.0
@@ -52,7 +55,10 @@ class LoadDetector:
 
 
 class HandshakeLimits:
-    """Rate limits handshake initiations, with one shared token bucket and one for each recent source."""
+    """Limits the rate of handshake initiations.
+
+    There is one token bucket for each recent source address, and another for all sources together.
+    """
 
     __slots__ = ("_all", "_sources")
 
@@ -61,9 +67,10 @@ class HandshakeLimits:
         self._sources: dict[bytes, TokenBucket] = {}
 
     def allow(self, source: AnyAddress, now: float, *, is_exempt: Callable[[], bool]) -> str | None:
-        """Take a token for `source`. Return None if the initiation is allowed, or else the reason for dropping it.
+        """Apply the rate limits to an initiation from `source`.
 
-        A source for which `is_exempt` returns True may exceed the shared limit, but not its own.
+        Returns None if the initiation is allowed, or else the reason for dropping it. If `is_exempt` returns True,
+        the initiation may exceed the limit for all sources together. The per-source limit always applies.
         """
         key = network_of(source)
         bucket = self._sources.pop(key, None) or TokenBucket(RATE_SOURCE, BURST_SOURCE, now)
@@ -80,8 +87,8 @@ class HandshakeLimits:
 def network_of(address: AnyAddress) -> bytes:
     """Return the key under which a source is rate limited: its IPv4 address, or its IPv6 /64 prefix.
 
-    The prefix is used because a household usually has a whole /64. A relayed datagram is charged to the relay,
-    because the sender that the relay names is unverified.
+    A household usually has a whole IPv6 /64, so all addresses in that range count as one source. For a relayed
+    datagram, the relay counts as the source, because the original sender has not been verified yet.
     """
     if isinstance(address, RelayedAddress):
         return address.relay

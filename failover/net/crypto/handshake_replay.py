@@ -1,10 +1,13 @@
 """Replay protection for handshake initiations, based on counters rather than on a clock.
 
-Each initiation carries an incarnation number, which increases whenever the peer's process starts, and an attempt
-number, which increases with each initiation. The recorded numbers advance only when the peer authenticates them,
-with DATA on the new channel or with a RESPONSE. An initiation alone is not enough: an attacker who has stolen our
-static key can forge one from any peer (key compromise impersonation), and could lock the real peer out with a
-number that the peer will never reach.
+Each initiation carries two numbers. The *incarnation* increases whenever the peer's process starts, and the
+*attempt* increases with each initiation. The filter records the highest numbers from each peer, and rejects
+initiations with lower ones.
+
+The filter records the numbers only once the peer has proved that they are genuine. That proof is a RESPONSE, or
+DATA on the new channel. An initiation is no proof, because an attacker that has stolen this member's static key
+can forge initiations from any peer (key compromise impersonation). If a forged, very high number were recorded,
+the real peer would be locked out.
 """
 
 from __future__ import annotations
@@ -14,9 +17,9 @@ from collections import deque
 from failover.net.crypto.copy_detection import NO_INCARNATION, SealedIncarnation
 
 ACCEPTED_MAX = 8
-"""How many answered handshake initiations are remembered, so that their replays can be rejected.
+"""How many recently answered handshake initiations are remembered, in order to reject their replays.
 
-This covers the retries that a peer can send during a few slow round trips.
+The number is large enough for all the retries that a peer can send within a few slow round trips.
 """
 
 
@@ -27,24 +30,26 @@ class HandshakeReplayFilter:
 
     def __init__(self, run: SealedIncarnation = NO_INCARNATION) -> None:
         self.run = run
-        """The latest start of the peer's process (its incarnation) that the peer has authenticated."""
+        """The latest run of the peer's process that has completed a handshake with this member."""
         self.attempt = 0
-        """The highest handshake attempt number that the peer's latest process has authenticated."""
+        """The highest attempt number among the completed handshakes of the peer's current process."""
         self._before = (0, 0)
-        """The incarnation (process start) number and the highest attempt number of the peer's previous process."""
+        """The run number (incarnation) of the peer's previous process, and its highest known attempt number."""
         self._accepted: deque[tuple[int, int]] = deque(maxlen=ACCEPTED_MAX)
 
     @property
     def incarnation(self) -> int:
-        """The number that identifies the latest authenticated start of the peer's process."""
+        """The number of the peer's latest known run. The peer increases it each time its process starts."""
         return self.run.incarnation
 
     def is_rolled_back(self, sealed: SealedIncarnation, previous: int) -> bool:
         """Return whether the peer's storage was rolled back or copied.
 
-        That is the case if the peer's process is unaware of one of its own earlier starts (incarnations) that this
-        member has seen. A replayed datagram cannot cause a false positive, because it carries an old incarnation
-        number.
+        In a handshake, the peer reports its current run (`sealed`) and the number of its previous run
+        (`previous`). If this member has seen a run between those two, the peer's storage has no record of that run
+        and must be a copy. The same is true if this member has seen a different run with the current number.
+
+        A replayed datagram cannot cause a false alarm, because it carries an old run number.
         """
         if sealed.incarnation == self.incarnation:
             return sealed.seal != self.run.seal
@@ -53,8 +58,10 @@ class HandshakeReplayFilter:
     def check(self, incarnation: int, attempt: int, *, is_at_its_address: bool) -> str | None:
         """Return None if the initiation may be accepted, or else the reason for dropping it.
 
-        An attempt older than the newest authenticated one may be delayed or replayed. It is still answered, which
-        is harmless, if a valid mac2 shows that it was sent recently from its source address (`is_at_its_address`).
+        An initiation that is no newer than the last completed handshake could be a replay, so it is normally
+        dropped. The exception is when `is_at_its_address` is true. This means that the initiation has a valid
+        cookie MAC (mac2), so it was sent recently and its source address is real. Answering such an initiation is
+        harmless.
         """
         if incarnation < self.incarnation:
             return "stale incarnation"
@@ -75,9 +82,12 @@ class HandshakeReplayFilter:
         return self.is_rolled_back(sealed, previous) or self._is_predecessor_alive(sealed.incarnation, attempt)
 
     def _is_predecessor_alive(self, incarnation: int, attempt: int) -> bool:
-        """Return whether the peer's previous process is still sending, so that two processes share one identity.
+        """Return whether an initiation shows that the peer's previous process is still running.
 
-        A delayed or replayed initiation can also match, but only once, and no live process can decrypt the reply.
+        If so, two processes are using the same identity, and the older one is warned that its storage is a copy.
+
+        A delayed or replayed initiation from a process that has exited can also make this method return True, but
+        only once. That is harmless, because only the process that sent the initiation could decrypt the warning.
         """
         if incarnation == 0 or incarnation != self._before[0] or attempt <= self._before[1]:
             return False
@@ -89,7 +99,7 @@ class HandshakeReplayFilter:
         self._accepted.append((incarnation, attempt))
 
     def record_authenticated(self, sealed: SealedIncarnation, attempt: int = 0) -> None:
-        """Record the process start (incarnation) and the handshake attempt that the peer has authenticated."""
+        """Record the peer's run (`sealed`) and attempt number after a handshake has proved them genuine."""
         if sealed.incarnation > self.incarnation:
             self._before = (self.incarnation, self.attempt)
             self.run, self.attempt = sealed, attempt

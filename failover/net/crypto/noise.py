@@ -35,8 +35,9 @@ def public_key(private_key: bytes) -> bytes:
 def is_canonical(public: bytes) -> bool:
     """Return whether `public` is the canonical encoding of its curve point.
 
-    X25519 ignores the highest bit and reduces the rest, so one key has several encodings. Accepting only the
-    canonical one keeps a key from having several identities (Nebula, GHSA-69x3-g4r3-p962).
+    X25519 ignores a key's highest bit and reduces the remaining bits modulo 2**255 - 19. Several byte strings
+    therefore encode the same key. A member's ID is its encoded key, so accepting all of them would let one member
+    have several IDs. Nebula had such a vulnerability (GHSA-69x3-g4r3-p962).
     """
     return int.from_bytes(public, "little") < 2**255 - 19
 
@@ -74,7 +75,11 @@ class Symmetric:
     chaining_key: bytes
     hash: bytes
     key: bytes = b""
-    """The cipher key. The nonce is always 0, which is safe because `mix_key` replaces the key after each use."""
+    """The current cipher key.
+
+    Each key encrypts only one message before `mix_key` replaces it. It is therefore safe to always use the nonce
+    0.
+    """
 
     @classmethod
     def start(cls, prologue: bytes, responder_static: bytes) -> Symmetric:
@@ -136,7 +141,11 @@ class TransportKeys:
 
 
 class Initiator:
-    """The initiator's handshake state. It is immutable, so `read_response_untrusted` may be retried."""
+    """The initiator's state during a Noise handshake.
+
+    The state is immutable. After a forged response, `read_response_untrusted` can be called again with the genuine
+    one.
+    """
 
     __slots__ = ("_ephemeral", "_state", "_static", "message")
 

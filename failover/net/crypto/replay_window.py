@@ -8,19 +8,24 @@ from __future__ import annotations
 _WORD_BITS = 64
 _WORDS = 33
 WINDOW = (_WORDS - 1) * _WORD_BITS
-"""How far a datagram's counter may lag behind the highest counter received before it is rejected.
+"""The size of the replay window, in datagrams.
 
-The ring has one word more than the window needs, and that word is cleared as the window advances.
+A datagram is rejected as too old if its counter is at least this far below the highest counter received. The ring
+buffer has one spare word, so that a whole word can be cleared as the window advances.
 """
 COUNTER_LIMIT = 2**64 - 2**13
-"""Counters from this value up are rejected, so that other implementations cannot overflow near 2**64."""
+"""Datagrams whose counter is this value or higher are rejected.
+
+The margin below 2**64 lets implementations in other languages use 64-bit integers without overflow.
+"""
 
 
 class ReplayWindow:
     """Detects replayed datagrams by their counters.
 
-    Call `is_fresh` before verifying the tag and `mark` only afterward, because a forged counter must not move the
-    window (CVE-2016-2181, netcode issue 86).
+    Call `is_fresh` before decrypting a datagram, and call `mark` only after decryption has succeeded. Otherwise, a
+    forged datagram with a high counter would advance the window, and genuine datagrams would be rejected as too
+    old (CVE-2016-2181, netcode issue 86).
     """
 
     __slots__ = ("_highest", "_words")
@@ -38,7 +43,10 @@ class ReplayWindow:
         return not self._words[(counter >> 6) % _WORDS] >> (counter & 63) & 1
 
     def delivery_counts(self) -> tuple[int, int]:
-        """Return (received, expected) datagram counts for the newer half of the window, to estimate loss."""
+        """Return how many recent datagrams arrived, and how many were sent according to their counters.
+
+        The counts cover the newer half of the replay window, and are used to estimate packet loss.
+        """
         if not self._words[(self._highest >> 6) % _WORDS]:
             return 0, 0  # no counter has been marked yet
         newest = self._highest >> 6

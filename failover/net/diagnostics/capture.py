@@ -67,7 +67,7 @@ class CaptureWriter:
         self._thread = Thread(target=self._run, name="failover capture", daemon=True)
         self._thread.start()
 
-    # Called from the member's thread.
+    # The following methods are called from the member's thread.
 
     def datagram(self, data: bytes, source: Address, target: Address) -> None:
         """Queue a sent or received datagram for the capture, or count it as omitted if the queue is full."""
@@ -77,7 +77,10 @@ class CaptureWriter:
             self.counters["capture: written too slowly"] += 1
 
     def key(self, index: int, key: bytes) -> None:
-        """Queue a channel key for the writer thread. It decrypts the datagrams whose receiver index is `index`."""
+        """Queue a channel's encryption key for the writer thread.
+
+        `index` is the receiver index, the header field that identifies the datagrams that `key` decrypts.
+        """
         self._queue.put((index, key))
 
     def close(self) -> None:
@@ -85,7 +88,7 @@ class CaptureWriter:
         self._queue.put(None)
         self._thread.join(CLOSE_S)
 
-    # Called from the writer thread.
+    # The following methods run in the writer thread.
 
     def _run(self) -> None:
         while (item := self._queue.get()) is not None:
@@ -135,7 +138,7 @@ class CaptureWriter:
 def _open_key_log(path: Path) -> int:
     try:
         found = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | _NO_LINKS, 0o600)
-        if hasattr(os, "fchmod"):  # an existing file may be readable by other users
+        if hasattr(os, "fchmod"):  # if the file already existed, other users might be able to read it
             os.fchmod(found, 0o600)
     except OSError as error:
         raise BadSettings(f"cannot write the key log {path}: {error.strerror}") from None

@@ -1,8 +1,8 @@
-"""Deterministic network fault injection: a seed decides which datagrams are dropped, delayed or duplicated.
+"""Deterministic fault injection: a seed decides which datagrams are dropped, delayed or duplicated.
 
-This module is sans-IO, and `faulty_transport` applies it to a real transport. Players' networks drop, delay and
-reorder datagrams far more than a developer's does. This reproduces their conditions without system tools or
-administrator rights.
+Players' networks drop, delay and reorder datagrams far more often than a developer's network does. This module
+reproduces such conditions without system tools or administrator rights. It does no I/O itself; `faulty_transport`
+applies the faults to a real transport.
 """
 
 from __future__ import annotations
@@ -57,12 +57,12 @@ def _intervals(episodes: Episodes, rng: SeededRandom, now: float) -> Iterator[tu
             end = at + rng.uniform(*episodes.length_s)
             yield at, end
             at = end + episodes.gap_s
-        # The period varies by up to 2%, so that the disturbances of two computers do not stay in step.
+        # Vary each interval by up to 2%, so that two computers do not keep stalling at the same moments.
         start = start + episodes.every_s * rng.uniform(0.98, 1.02) if episodes.is_periodic else at
 
 
 class _Timeline:
-    """Merges several series of link disturbances (episodes), and reports whether any is in progress."""
+    """Tracks when a link is stalled or congested, by merging several recurring `Episodes` schedules."""
 
     def __init__(self, series: tuple[Episodes, ...], seed: str, now: float) -> None:
         rng = SeededRandom(seed)
@@ -71,7 +71,10 @@ class _Timeline:
         self._busy_until = now
 
     def advance(self, now: float) -> float:
-        """Return when the current disturbance ends, or `now` if there is none. `now` must never decrease."""
+        """Advance to the time `now`, and return the time at which the current stall or congestion ends.
+
+        Returns `now` if the link is clear. `now` must not decrease from one call to the next.
+        """
         while self._next is not None and self._next[0] <= max(now, self._busy_until):
             self._busy_until = max(self._busy_until, self._next[1])
             self._next = next(self._upcoming)
@@ -79,10 +82,11 @@ class _Timeline:
 
 
 class AccessLink:
-    """Applies a `LinkProfile` to one computer's datagrams, for both `FaultyTransport` and the simulator.
+    """Simulates one computer's network connection, as described by a `LinkProfile`.
 
-    The two directions stall at the same time, and neither reorders datagrams. The stalls depend only on the seed
-    and not on the traffic, so two versions of a program can be compared under the same conditions.
+    Both `FaultyTransport` and the simulator use this class. A stall affects incoming and outgoing datagrams at the
+    same time, and datagrams are never reordered. The timing of stalls depends only on the seed, not on the
+    traffic. Two versions of a program can therefore be compared under the same conditions.
     """
 
     def __init__(self, profile: LinkProfile, seed: str, now: float) -> None:
@@ -93,7 +97,7 @@ class AccessLink:
         self._last_exit: dict[Direction, float] = {"sent": now, "received": now}
 
     def cross(self, direction: Direction, now: float) -> float | None:
-        """Return when a datagram that enters the link now leaves it, or None if it is lost."""
+        """Return the time at which a datagram that is sent at `now` arrives, or None if the datagram is lost."""
         profile = self._profile
         if self._rng.draw() < profile.loss:
             return None
@@ -105,10 +109,11 @@ class AccessLink:
 
 
 class FaultyLink:
-    """Applies `Faults` to the datagrams of one direction. All times are in seconds on the same clock.
+    """Applies `Faults` to the datagrams that travel in one direction.
 
-    Every datagram consumes the same amount of randomness whatever the faults are. With a fixed seed, raising the
-    loss rate therefore drops the same datagrams as before, plus more.
+    All times are in seconds on the same clock. Each datagram draws the same number of random values, regardless of
+    the configured faults. If you raise the loss rate and keep the seed, the link therefore still drops every
+    datagram that it dropped before.
     """
 
     __slots__ = ("_count", "_faults", "_free_at", "_rng", "_waiting", "lost", "overflowed")
@@ -127,7 +132,7 @@ class FaultyLink:
     def put(self, data: bytes, address: Address, now: float) -> None:
         """Add a datagram that enters this link at the time `now`.
 
-        If a simulated stall is holding the datagram back, `now` is the future time at which the stall releases it.
+        `now` can lie in the future. During a simulated stall, the caller passes the time at which the stall ends.
         """
         faults, draw = self._faults, self._rng.draw
         is_lost, is_doubled, is_held_back = (

@@ -23,7 +23,11 @@ DRAIN_MAX = 64
 
 
 def _profile_of(faults: FaultSettings) -> LinkProfile:
-    """Return the link profile named in `faults`, if any, with the stalls that `faults.stall_s` asks for added."""
+    """Build the link profile that `faults` describes.
+
+    The result is the profile named in `faults.profile`, or a fault-free profile if none is named. If
+    `faults.stall_s` is set, stalls of that length are added.
+    """
     profile = find_profile(faults.profile) if faults.profile else LinkProfile()
     if not faults.stall_s:
         return profile
@@ -89,7 +93,7 @@ class FaultyTransport:
 
     @property
     def counters(self) -> Mapping[str, int]:
-        """The datagrams dropped by fault injection and by the wrapped transport, by reason."""
+        """How many datagrams were dropped, by reason. Includes both injected and real losses."""
         real = self._transport.counters if isinstance(self._transport, CountsLosses) else {}
         counted = Counter(real)
         for link in (self._sent, self._received):

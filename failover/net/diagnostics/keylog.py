@@ -18,7 +18,10 @@ from failover.net.datagram import HEADER_SIZE, TAG_SIZE, TYPE_DATA
 
 WORD = "DATA_KEY"
 KEYS_MAX = 1 << 16
-"""The most keys in a `KeyRing`. Channels are rekeyed every two minutes, so this is enough for months of play."""
+"""The maximum number of keys in a `KeyRing`.
+
+A connection gets new keys every two minutes, so this limit is enough for months of play.
+"""
 KEYS_PER_INDEX_MAX = 8
 LINE_SIZE_MAX = 256
 
@@ -29,7 +32,11 @@ def line(index: int, key: bytes) -> str:
 
 
 class KeyRing:
-    """Channel keys by receiver index, newest first, for decrypting captured datagrams."""
+    """Holds the keys for decrypting captured datagrams.
+
+    Keys are looked up by the receiver index, a channel ID in each datagram's header. If several keys have the same
+    index, the newest is tried first.
+    """
 
     __slots__ = ("_ciphers", "count")
 
@@ -49,7 +56,7 @@ class KeyRing:
             self.count -= len(self._ciphers.pop(next(iter(self._ciphers))))
 
     def knows(self, index: bytes) -> bool:
-        """Return whether the ring has a key for datagrams whose header contains the receiver index `index`."""
+        """Return whether there is a key for the channel with the receiver index (channel ID) `index`."""
         return index in self._ciphers
 
     def read_untrusted(self, lines: Iterable[str]) -> None:

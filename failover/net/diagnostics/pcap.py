@@ -49,7 +49,7 @@ class Datagram(NamedTuple):
     is_whole: bool
 
 
-# Writing.
+# Functions that write pcap files.
 
 
 def file_header() -> bytes:
@@ -93,7 +93,7 @@ def _checksum(data: bytes) -> int:
     return ~total & 0xFFFF
 
 
-# Reading.
+# Functions that read pcap files.
 
 
 def read_untrusted(file: BinaryIO) -> Iterator[Datagram]:

@@ -1,6 +1,7 @@
-"""A `Transport` wrapper that passes every sent and received datagram to a listener, at the cost of one call each.
+"""A `Transport` wrapper that passes every sent and received datagram to a listener.
 
-The listener sees datagrams as they are on the wire, and must decrypt them itself if it needs their content.
+The only overhead is one function call per datagram. The listener receives the datagrams in encrypted form, and
+must decrypt them itself if it needs their content.
 """
 
 from __future__ import annotations
@@ -23,7 +24,10 @@ Listener = Callable[[bytes, Address, Address], None]
 
 
 def opened(datagram: bytes, keys: KeyRing) -> bytes:
-    """Return a datagram as it is stored in a capture: decrypted if it is DATA with a known key, else unchanged."""
+    """Return `datagram` in the form in which it is written to a capture file.
+
+    A DATA datagram is decrypted if `keys` contains its key. Any other datagram is returned unchanged.
+    """
     content = keys.open_untrusted(datagram)
     return datagram if content is None else bytes([TYPE_OPENED]) + datagram[1:HEADER_SIZE] + content
 
