@@ -131,7 +131,7 @@ class InitiationPayload:
     def unpack_untrusted(cls, data: bytes) -> InitiationPayload:
         """Decode a payload. Raises MalformedBytes unless `data` is exactly what `pack` would produce."""
         if len(data) != INITIATION_PAYLOAD_SIZE:
-            raise MalformedBytes("initiation payload size")
+            raise MalformedBytes(f"an initiation payload must be {INITIATION_PAYLOAD_SIZE} bytes, got {len(data)}")
         head = _INITIATION.unpack_from(data)
         incarnation, previous, seal, attempt, low, high, version, generation, invite_id, name_size = head
         offset = _INITIATION.size + name_size
@@ -207,7 +207,7 @@ class ResponsePayload:
     def unpack_untrusted(cls, data: bytes) -> ResponsePayload:
         """Decode a payload. Raises MalformedBytes unless `data` is exactly what `pack` would produce."""
         if len(data) != RESPONSE_PAYLOAD_SIZE:
-            raise MalformedBytes("response payload size")
+            raise MalformedBytes(f"a response payload must be {RESPONSE_PAYLOAD_SIZE} bytes, got {len(data)}")
         incarnation, previous, seal, met, met_seal, version, generation = _RESPONSE.unpack_from(data)
         observed, offset = addresses.unpack_untrusted(data, _RESPONSE.size)
         if data.count(0, offset) != len(data) - offset:

@@ -47,7 +47,7 @@ def _exchange(private_key: bytes, public: bytes) -> bytes:
     try:
         return X25519PrivateKey.from_private_bytes(private_key).exchange(X25519PublicKey.from_public_bytes(public))
     except ValueError:
-        raise MalformedBytes("low-order public key") from None
+        raise MalformedBytes("the public key is unsafe because it is a low-order point") from None
 
 
 def is_usable(public: bytes) -> bool:

@@ -161,4 +161,7 @@ def _open_capture(path: Path) -> int:
             raise BadSettings(f"cannot write the capture file {name}: {error.strerror}") from None
         log.warning("WRITING ALL OF THIS MEMBER'S TRAFFIC, DECRYPTED, TO %s", name)
         return found
-    raise BadSettings(f"too many capture files named like {path}; delete some")
+    raise BadSettings(
+        f"cannot create the capture file {path}: that name and all its numbered variants exist; delete some "
+        "old captures"
+    )
