@@ -5,7 +5,7 @@ Each initiation carries two numbers. The *incarnation* increases whenever the pe
 initiations with lower ones.
 
 The filter records the numbers only once the peer has proved that they are genuine. That proof is a RESPONSE, or
-DATA on the new channel. An initiation is no proof, because an attacker that has stolen this member's static key
+DATA on the new channel. An initiation is not proof, because an attacker that has stolen this member's static key
 can forge initiations from any peer (key compromise impersonation). If a forged, very high number were recorded,
 the real peer would be locked out.
 """
