@@ -38,8 +38,9 @@ class Dispatcher:
         self._emit = components.context.events.put
         self._view: CoreView | None = None
         self._version = components.startup.known.version
-        """The latest application version of the cluster that has been reported to the application, so that
-        `VersionRaised` is emitted once per upgrade.
+        """The cluster's application version, as last reported to the application.
+
+        It is remembered so that `VersionRaised` is emitted only once per upgrade.
         """
         components.replica.on_action = self._on_action
 
@@ -105,7 +106,8 @@ class Dispatcher:
         if session is not None and session.progressed:
             session.progressed.unpark_all()
         if has_membership or replica.cluster_info is not cluster_info:
-            # Sync once per batch of entries, because only the membership at the end of the batch matters.
+            # Update the peer directory once per batch of entries. Only the membership at the end of the batch
+            # matters.
             parts.directory.sync()
             parts.generations.on_applied()
             self._report_version()

@@ -33,19 +33,26 @@ from failover.storage.memory import MemoryStorage
 
 TICKET_SIZE_MAX = 1000
 TICKET_S = 60.0
-"""A computer that sends `Hello` again within this many seconds gets the same ticket as before."""
+"""How long the host reuses the ticket that it issued to a computer, in seconds.
+
+If the computer repeats its `Hello` during this time, it gets the same ticket again.
+"""
 FIRST_HOST_S = 15.0
-"""How long a member waits for a host before it may conclude that its cluster can never reach a quorum, in
-seconds.
+"""How long a member waits for a host to be elected, in seconds.
+
+Only after this wait may the member abandon its cluster as unable to reach a quorum.
 """
 PRUNE_INTERVAL_S = 1.0
 REPLACED_S = 5.0
-"""A disconnected member is removed after this many seconds if it has been replaced by a connected member with the
-same name, or if it is only a placeholder for a computer that had not started.
+"""How long a replaced member must be disconnected before the host removes it, in seconds.
+
+A member counts as replaced if a connected member has the same name. The same delay applies to placeholders, which
+stand in for computers that were not running when the cluster was created.
 """
 GONE_S = 60.0
-"""A disconnected member is removed after this many seconds if the connected members already make up the group's
-full size.
+"""How long a surplus member must be disconnected before the host removes it, in seconds.
+
+A disconnected member is surplus if at least as many members are connected as the group has computers.
 """
 
 
@@ -104,7 +111,7 @@ class GroupMembers:
     def _has_only_initial_entries(self) -> bool:
         """Whether the log holds only the entries that were written when the cluster was created.
 
-        If so, no commit can have depended on this member.
+        If so, this member has never acknowledged a leader's entry, so no commit depends on this member's log.
         """
         founding = self._founding
         return founding is not None and self._components.engine.with_core(Core.status).last_index == len(
@@ -115,15 +122,16 @@ class GroupMembers:
     def _may_give_up(self) -> bool:
         """Whether this member can abandon its cluster without losing data that could still be recovered.
 
-        That is the case if the log holds only the initial entries. It is also the case with in-memory storage,
-        because such a cluster is lost anyway once most of its members have restarted.
+        A member whose log holds only the initial entries has no data to lose. A member with in-memory storage can
+        also give up, because the data of an in-memory cluster is lost anyway once most members have restarted.
         """
         return self._has_only_initial_entries or type(self._components.context.storage) is MemoryStorage
 
     def _is_quorum_impossible(self, hello: Hello, now: float) -> bool:
         """Record a `Hello`, and return whether this cluster can no longer reach a quorum.
 
-        A quorum is impossible when too many of the group's computers are running outside this cluster.
+        A computer sends `Hello` while it has no cluster. If too many of the group's computers are in that state,
+        the remaining computers cannot form a quorum.
         """
         if self._components.engine.view.leader is not None:
             self._host_deadline = now + FIRST_HOST_S
@@ -136,7 +144,11 @@ class GroupMembers:
         self._components.lifecycle.stop(FoundedElsewhere(f"{why}; use a new storage"))
 
     async def _answer(self, hello: Hello, source: Address) -> None:
-        """Reply to a `Hello` with `ClusterCreated` for an initial member, or else with a ticket or `NoHost`."""
+        """Reply to a `Hello` from a computer that has no cluster yet.
+
+        If the sender is one of this cluster's initial members, the reply is `ClusterCreated`. Any other sender
+        gets a ticket from the host, or `NoHost` if there is no leader.
+        """
         founding = self._founding
         if founding is not None and hello.member in {each.member for each in founding.members}:
             self._channel.send(ClusterCreated(founding), source)
@@ -158,7 +170,7 @@ class GroupMembers:
         self._tickets = {each: known for each, known in self._tickets.items() if now - known[0] < TICKET_S}
 
     async def _prune(self) -> None:
-        """If this member is the host, remove at most one disconnected member that has been replaced."""
+        """If this member is the host, remove one disconnected member that has been replaced, if there is any."""
         now = self._components.loop.clock()
         self._expire_tickets(now)
         members = members_of(

@@ -124,7 +124,7 @@ class BootstrapChannel:
             yield message, source
 
     def warn_once(self, warning_id: object, message: str) -> None:
-        """Log a warning about mismatched configuration, unless one was already logged for `warning_id`."""
+        """Warn that the group's computers are configured differently. Each `warning_id` is logged only once."""
         if warning_id not in self._warned and len(self._warned) < 1000:
             self._warned.add(warning_id)
             log.warning("%s; all machines need the same addresses and secret", message)
@@ -148,8 +148,10 @@ class GroupBootstrap:
         self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).sanitized()
         self._start = CreatorElection(me, channel.group.machines, self._clock())
         self._source_addresses: dict[MemberId, str] = {}
-        """The source address of each computer's `Hello`, which is an address at which the other computers can
-        reach that computer. The local computer is included, because it also receives its own `Hello`.
+        """The address from which each computer sent its `Hello`.
+
+        The other computers can use that address to reach the sender. This computer is included, because it also
+        receives its own `Hello`.
         """
         self._may_create_at = -math.inf
         self._log_at = self._clock() + LOG_INTERVAL_S
@@ -225,8 +227,9 @@ class GroupBootstrap:
     def _draft_cluster(self, founders: list[Hello]) -> StaticBootstrap:
         """Return the parameters of the new cluster, including its initial members.
 
-        Each computer that has not started yet gets a placeholder voter, so that the quorum is a majority of the
-        whole group.
+        Some of the group's computers may not have started yet. For each missing computer, the cluster gets a
+        placeholder: a voter with a random id that never runs. A quorum is therefore a majority of the whole group,
+        not just of the running computers.
         """
         infos = [self._info, *(MemberInfo(h.member, h.name, h.addresses, h.versions) for h in founders)]
         infos = [replace(info, addresses=self._reachable(info)) for info in infos]
@@ -258,6 +261,9 @@ class GroupBootstrap:
         founding.write_to(self._storage, self._private_key, promise_ceiling_s)
 
     def _join(self, ticket: Ticket, promise_ceiling_s: float) -> None:
-        """Store the identity that this computer announced in its `Hello`, so that it joins with that id."""
+        """Store this computer's member id and private key, in preparation for joining with `ticket`.
+
+        The computer then joins with the same id that it announced in its `Hello`.
+        """
         identity = Identity(self._info.member, self._private_key, ticket.cluster)
         self._storage.found(identity, HardState(Term(0), None, promise_ceiling_s))

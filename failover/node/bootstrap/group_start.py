@@ -1,13 +1,15 @@
 """Elects the computer that creates a `Group`'s cluster. Like the Raft core, this module does no I/O.
 
-Each computer supports one candidate: the computer with the smallest id among itself and the peers that it can
-reach in both directions. A candidate creates the cluster when a majority of the group supports it at the same
-time. Before a computer switches to another candidate, it withdraws its support and waits until its last `Hello`
-has expired. Two candidates therefore almost never have a majority at once.
+Each computer supports one candidate, which it names in the `Hello` messages that it sends periodically. It chooses
+the smallest id among itself and the peers that it can reach in both directions. A candidate creates the cluster
+when a majority of the group supports that candidate at the same time.
 
-Delayed datagrams can still produce two clusters, but that is safe. Both clusters count every computer of the group
-toward their quorum, and each computer belongs to only one cluster, so at most one of the clusters can ever elect a
-host.
+Before a computer switches candidates, it withdraws its support. It then waits until its last `Hello` for the old
+candidate has expired. Two candidates therefore almost never have a majority at once.
+
+Delayed datagrams can still produce two clusters, but that is safe. To elect a host, each cluster needs votes from
+a majority of the whole group. A computer belongs to only one cluster, so at most one of the two clusters can ever
+get that majority.
 """
 
 from __future__ import annotations
@@ -18,8 +20,10 @@ from failover.ids import MemberId
 from failover.node.bootstrap.group import Hello
 
 LISTEN_S = 1.0
-"""How long a computer waits before it supports a candidate for creating the cluster, in seconds. The wait applies
-at startup and whenever the computer switches candidates.
+"""How long a computer waits before it supports a candidate, in seconds.
+
+A candidate is a computer that may be elected to create the cluster. A computer waits at startup, and again
+whenever it switches to another candidate.
 """
 REACHABLE_S = 1.0
 """A computer counts as reachable for this many seconds after its last `Hello` arrived."""
@@ -40,7 +44,7 @@ class _ReceivedHello:
 
 
 class CreatorElection:
-    """One computer's part in electing the computer that will create the group's cluster."""
+    """Runs on each computer of a group to elect the computer that will create the cluster."""
 
     def __init__(self, me: MemberId, machines: int, now: float) -> None:
         self._me, self._machines = me, machines
@@ -55,7 +59,10 @@ class CreatorElection:
             self._hellos[hello.member] = _ReceivedHello(hello, now)
 
     def recent_senders(self, now: float) -> tuple[MemberId, ...]:
-        """Return the ids of the computers whose `Hello` arrived recently, at most as many as the group has."""
+        """Return the ids of the computers from which a `Hello` arrived recently.
+
+        The number of ids is limited to the configured size of the group.
+        """
         received = [member for member, received in self._hellos.items() if now - received.at <= REACHABLE_S]
         return tuple(sorted(received)[-self._machines :])
 

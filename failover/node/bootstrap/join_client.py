@@ -64,11 +64,13 @@ class _JoinProgress:
 
 @ki_protected
 class JoinClient:
-    """Sends a join request to members of a cluster and waits for the decision.
+    """Sends a join request to members of a cluster, and waits to be admitted or refused.
+
+    The member's main loop is not running yet, so this class reads the incoming datagrams itself.
 
     Args:
         peers: this member's network layer.
-        transport: the transport to read datagrams from, since the main loop is not running yet.
+        transport: the transport to read datagrams from.
         request: the join request to send.
         clock: this member's clock.
     """
@@ -104,15 +106,17 @@ class JoinClient:
         return accepted
 
     async def ask(self, contacts: Sequence[Contact], invite: tuple[bytes, bytes] | None) -> JoinAccepted:
-        """Send the join request to all contacts, and retransmit it until one of them returns a decision.
+        """Send the join request to all contacts, and retransmit it until this member is admitted or refused.
 
         Args:
-            contacts: the cluster members to ask. They must accept the newest secrets that are set in `self.peers`.
-            invite: the invite's id and secret, or None for a current or former member.
+            contacts: the cluster members to ask. The handshake uses the newest cluster secrets in `self.peers`, so
+                the contacts must accept those secrets.
+            invite: the id and secret of the ticket's invite. A current or former member can pass None.
 
         Raises:
             NotAdmitted: the cluster refused the request.
-            StorageCopied: a contact has seen a later start of this member, so this storage is an outdated copy.
+            StorageCopied: this storage is an outdated copy. A contact has seen this member run with a newer
+                version of the storage.
             Unreachable: no contact responded, or no decision arrived in time.
         """
         for contact in contacts:
@@ -183,8 +187,10 @@ def _check_timeouts(
 _STALE_TICKET_HINT = (
     "a ticket stops working once a member is removed, or once more than three have left the cluster"
 )
-"""The part of an error message that explains why a ticket can become stale. Departures rotate the cluster's
-secrets, and members ignore a joiner whose secrets are too old (see `net.secrets.SECRETS_MAX`).
+"""The part of an error message that explains why a ticket can stop working.
+
+A ticket contains one of the cluster's secret keys, and the cluster replaces its keys whenever a member leaves.
+Members ignore a joiner whose key is too old (see `net.secrets.SECRETS_MAX`).
 """
 
 
@@ -224,19 +230,24 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
 def joiner_secrets(ticket: Ticket) -> Secrets:
     """Return the `Secrets` that a joiner uses until it is admitted.
 
-    They contain only the ticket's entry key. Members drop any handshake that is not authenticated with that key.
+    The only real key in the result is `ticket.entry_key`. The joiner authenticates its handshakes with that key,
+    because members drop unauthenticated handshakes.
     """
     return Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key))
 
 
 def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
-    """Return the ticket with which an existing member should fetch newer secrets, or None if not needed.
+    """Return the ticket that an existing member should use to fetch the cluster's current secrets.
 
-    Secrets are rotated when members leave. A member that was offline for too many rotations gets no response from
-    the others, but it can fetch the current secrets with a new ticket and keep its identity.
+    The cluster replaces its secrets whenever a member leaves. A member that missed too many of these changes while
+    offline gets no response from its peers. With a new ticket, the member can fetch the current secrets and keep
+    its identity.
 
     The returned ticket lists only contacts that are already known as members, because an attacker can write a
-    ticket that names the attacker's own computer. If no such contact remains, the result is None.
+    ticket that names the attacker's own computer.
+
+    Returns None if no contact remains, if this member has already used the ticket, or if it already has the
+    ticket's key.
     """
     if storage.get_note(NOTE_TICKET) == ticket.invite_id or any(
         each.entry_key == ticket.entry_key for each in known.secrets

@@ -1,11 +1,11 @@
-"""Moves this member from its own generation (branch of the cluster's history) to another generation.
+"""Moves this member to another generation, that is, another branch of the cluster's forked history.
 
-The member keeps its identity. It joins the other generation, saves the commands that only its old log contains to
-a file, and discards that log.
+The member keeps its identity. First it joins the other generation. Then it writes a file with the commands that
+the other generation lacks. Finally it resets its storage, which discards the old log.
 
-All of this happens while the storage is being opened, before the main loop runs, so a running member never holds
-parts of two generations. The storage is reset in the last step. After a crash before that step, the member resumes
-in its old generation and can try to rejoin again.
+These steps run while the storage is being opened, before the main loop starts. A running member therefore never
+holds data from two generations. If the member crashes before the reset, it resumes in its old generation and can
+try to rejoin again.
 """
 
 from __future__ import annotations
@@ -64,8 +64,10 @@ class Rejoin:
     left: Generation
     shared: Ancestor
     been: Annotated[tuple[Generation, ...], MaxSize(PAST_GENERATIONS_MAX)]
-    """The generations (branches of the cluster's history) that this member has belonged to. They still count this
-    member toward their quorums, so it must never return to any of them with an empty log.
+    """The generations (branches of the cluster's history) that this member has belonged to.
+
+    Rejoining discards this member's log, so the member must never return to one of these generations. Their
+    members still rely on the votes and log entries that this member once stored.
     """
     contacts: Annotated[tuple[MemberInfo, ...], MaxSize(REJOIN_CONTACTS_MAX)]
 
@@ -81,8 +83,8 @@ def stored_rejoin(storage: Storage) -> Rejoin | None:
     try:
         found = REJOIN_CODEC.decode_untrusted(note)
     except MalformedBytes:
-        # The storage's checksums passed, so the plan is not corrupt but was written by another library version.
-        # Ignore the plan and resume as usual.
+        # The plan cannot be corrupt, because the storage has verified its checksums. A different version of the
+        # library must have written it. Ignore the plan and resume as usual.
         return None
     assert isinstance(found, Rejoin)
     return found
@@ -91,18 +93,20 @@ def stored_rejoin(storage: Storage) -> Rejoin | None:
 async def rejoin(
     join_client: JoinClient, plan: Rejoin, storage: Storage, known: JoinAccepted
 ) -> tuple[JoinAccepted, Rejoined] | None:
-    """Ask to join the generation (branch of the cluster's history) in `plan`, then discard the local log.
+    """Join the generation (branch of the cluster's history) that `plan` names, and discard the local log.
 
     Returns:
-        The new generation's secrets and members, and the event to emit. Returns None if the plan's contacts are
-        unreachable or have since moved to a third generation.
+        The new generation's secrets and members, and the `Rejoined` event to emit. Returns None if the members
+        listed in the plan are unreachable, or if they are no longer in that generation.
 
     Raises:
-        NotAdmitted, WrongVersion: this member was refused or is incompatible. The log is unchanged, and the next
-            start resumes the old generation.
+        NotAdmitted: the other generation refused this member.
+        WrongVersion: this member's version is incompatible with the other generation.
+
+    After either error, the log is unchanged, and the member resumes in its old generation on its next start.
     """
-    # Clear the plan so that it is attempted only once. If the attempt fails, this member resumes and may commit
-    # new entries, which a second attempt would discard.
+    # Delete the stored plan, so that it is attempted only once. If the attempt fails, this member resumes in its
+    # old generation and may commit new entries there. A second attempt would discard those entries.
     storage.set_note(NOTE_REJOIN, b"")
     contacts = [Contact(each.member, each.parsed_addresses(), ()) for each in plan.contacts]
     contacts = [each for each in contacts if each.addresses][:CONTACTS_MAX]
@@ -135,11 +139,12 @@ async def rejoin(
 
 
 def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
-    """Save the commands that would be lost by rejoining to a file next to the storage file.
+    """Write a file with the commands that this member would lose by rejoining.
 
-    These are the commands that follow the log prefix that this member shares with the generation (branch of the
-    cluster's history) that it is joining. Returns the number of commands and the file's path. The path is empty if
-    no file was written.
+    The member is about to join another branch of the cluster's history. The two logs match up to some index, and
+    the commands after that index are saved. The file is created next to the storage file.
+
+    Returns the number of commands and the file's path. The path is empty if no file was written.
     """
     stored, path = storage.load(), getattr(storage, "path", None)
     positions = [(entry.index, entry.term) for entry in stored.entries]
@@ -163,10 +168,13 @@ def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
 
 
 def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
-    """Return the highest index up to which the local log is known to match the log that `shared` describes.
+    """Return the highest index up to which the local log is known to match a peer's log.
 
-    `positions` holds the local log's (index, term) pairs in ascending order. Two logs that have the same term at
-    an index are identical up to that index (Raft paper, section 5.3).
+    Two logs that have the same term at an index are identical up to that index (Raft paper, section 5.3).
+
+    Args:
+        positions: the (index, term) pairs of the local log, in ascending order.
+        shared: the peer's report of where each of its recent terms ends, and an upper bound on the result.
     """
     ends = sorted((end.last_index, end.term) for end in shared.terms)
     lasts = [last for last, _ in ends]
@@ -174,13 +182,13 @@ def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -
         if index > shared.index:
             continue
         at = bisect_left(lasts, index)
-        # Equal terms prove that the logs match up to this index. That is true even within the oldest term that the
-        # peer reported, whose first index is unknown, because one leader wrote all entries of a term (Raft paper,
-        # section 5.3).
+        # If the terms are equal, the logs match up to this index (Raft paper, section 5.3). The peer did not
+        # report where its oldest listed term begins, but that does not matter. A single leader wrote all entries
+        # of that term, and the peer's log matches that leader's log up to this index and possibly beyond.
         if at < len(ends) and ends[at][1] == term:
             return index
         if at == 0:
-            break  # the peer did not report its log's terms this far back
+            break  # the peer reported no terms for older entries
     return LogIndex(0)
 
 

@@ -69,7 +69,10 @@ class StartupState:
 
     identity: Identity
     known: JoinAccepted
-    """The cluster's last known secrets, generation id and list of other members."""
+    """What this member last knew about the cluster: the secrets, the other members and the generation.
+
+    The generation identifies a branch of the cluster's history.
+    """
     peers: Peers
     info: MemberInfo
     """This member's own name, addresses and versions."""
@@ -179,8 +182,9 @@ class StartOptions:
     """The addresses that the application configured, already validated by `argument_checks.check`."""
     versions: Versions
     promise_ceiling_s: float
-    """The initial value of the stored upper bound on promises, in seconds. A promise is a period during which a
-    voter refuses to vote for another host. This value is used only for new storage.
+    """The initial limit on how long this member may promise not to vote for another host, in seconds.
+
+    The limit is written to new storage. Existing storage keeps its own limit.
     """
     is_witness: bool
 
@@ -188,9 +192,9 @@ class StartOptions:
 async def bootstrap_group(
     channel: BootstrapChannel, storage: Storage, transport: OpenedTransport, start: StartOptions
 ) -> StartOptions:
-    """Create a cluster together with the `Group`, or obtain a ticket for the group's existing cluster.
+    """Create a cluster with the other computers of a `Group`, or get a ticket if their cluster exists.
 
-    Returns immediately if the storage already belongs to a cluster.
+    Returns `start`, with the ticket if one was received. Does nothing if the storage already belongs to a cluster.
     """
     from failover.node.bootstrap.group_contact import GroupBootstrap  # noqa: PLC0415
 
@@ -250,8 +254,9 @@ async def _resume(
 ) -> tuple[JoinAccepted, Rejoined | None]:
     """Resume an existing member, and return the cluster's secrets and members.
 
-    If the storage holds a plan to rejoin another generation (branch of the cluster's history), the plan is
-    executed first. Otherwise, if the ticket is new, it is used to fetch newer secrets.
+    The storage may hold a plan to move this member to another branch of the cluster's history. If that move
+    succeeds, the `Rejoined` event is returned too. Otherwise, if the application passed a new ticket, the member
+    uses the ticket to fetch the cluster's current secrets.
     """
     join_client.peers.set_generation(known.generation)
     plan = stored_rejoin(storage)

@@ -1,8 +1,8 @@
-"""The initial state of a cluster that several computers create together, each with a new storage.
+"""Defines the initial state of a cluster that several computers create together.
 
-Every initial member writes the same first log entries, so the order in which they do so does not matter. All of
-them are voters from the first entry on, so progress requires a majority of the whole group, and the first host is
-chosen by an ordinary election.
+Each initial member starts with empty storage and writes the same first log entries. The members can therefore
+start in any order. All initial members are voters from the first entry on, so the cluster needs a majority of the
+whole group to make progress. An ordinary election chooses the first host.
 """
 
 from __future__ import annotations
@@ -42,12 +42,13 @@ class StaticBootstrap:
     """The initial voters, including placeholders for computers that have not started yet."""
 
     def write_to(self, storage: Storage, private_key: bytes, promise_ceiling_s: float) -> None:
-        """Initialize a new storage for one of the initial members, so that `open_member` can resume from it.
+        """Initialize empty storage for one of the initial members, so that `open_member` can resume from it.
 
         Args:
-            storage: an empty storage.
+            storage: the storage to initialize, which must be empty.
             private_key: the member's private key, 32 random bytes.
-            promise_ceiling_s: the value of `Timing.promise_ceiling_first_s`.
+            promise_ceiling_s: the initial limit on how long the member may promise not to vote for another host,
+                in seconds. Pass `Timing.promise_ceiling_first_s`.
 
         Raises:
             UsageError: the key does not belong to an initial member, or the storage is not empty.

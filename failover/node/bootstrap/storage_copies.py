@@ -1,13 +1,15 @@
 """Persists the metadata needed to detect storage that was copied or restored from an old backup.
 
-Such a copy has forgotten votes, promises and log entries that the other members rely on, so it must not run, and
-no repair is attempted. Each start of a member is a new incarnation with a higher number. A peer detects the copy
-on first contact, by comparing the copy's incarnation with the latest one that the peer has seen
-(`net.crypto.copy_detection`).
+Such a copy lacks log entries, votes and promises not to vote that the other members rely on. A member must never
+run from a copy, and the library does not try to repair one.
 
-This module keeps the peers' latest incarnations across restarts. A new incarnation is stored as soon as it is
-seen, ahead of any data that the peer sent. A crash during the few milliseconds that this write takes loses the
-record of that incarnation.
+Each start of a member gets a higher number, called its incarnation. Every peer remembers the latest incarnation
+that it has seen of that member. A copy has no record of that incarnation, so the peer detects the copy on first
+contact (`net.crypto.copy_detection`).
+
+This module stores the peers' latest incarnations, so that they survive a restart. A new incarnation is written as
+soon as it is seen, before any data from that peer. The write takes a few milliseconds. If this member crashes
+during that time, it forgets the new incarnation.
 """
 
 from __future__ import annotations
@@ -22,8 +24,10 @@ from failover.net.crypto.copy_detection import SEAL_SIZE, SealedIncarnation
 from failover.node.runtime.context import NodeContext
 
 NOTE_COPIED = "copied"
-"""The key of the metadata record that marks this storage as an outdated copy. The value, in ASCII digits, is the
-incarnation number of the later start of this member that a peer reported.
+"""The key of the metadata record that marks this storage as an outdated copy.
+
+The record is written when a peer reports a start of this member that this storage does not know about. The value
+is the number of that start (its incarnation), in ASCII digits.
 """
 NOTE_INCARNATIONS = "met"
 """The key of the metadata record that stores each other member's latest known incarnation (a number that increases
@@ -56,9 +60,9 @@ def mark_copy(set_note: SetNote, later: SealedIncarnation) -> None:
 
 
 def read_incarnations(note: bytes | None) -> dict[MemberId, SealedIncarnation]:
-    """Decode the stored incarnation (latest known start) of each other member.
+    """Decode the metadata record that lists the latest known start of each other member.
 
-    Raises StorageCorrupt if the metadata record is malformed.
+    Raises StorageCorrupt if the record is malformed.
     """
     if note is None:
         return {}
@@ -71,9 +75,10 @@ def read_incarnations(note: bytes | None) -> dict[MemberId, SealedIncarnation]:
 
 
 class IncarnationRecorder:
-    """Stores the latest known start (incarnation) of each other member, to detect copied storage.
+    """Records the latest start of each other member, so that an outdated copy of its storage is detected.
 
-    It also stops this member if a peer shows that this member's own storage is a copy.
+    Peers keep the same record about this member. If a peer proves that this member is running from a copy, this
+    class stops the member.
     """
 
     def __init__(self, context: NodeContext) -> None:
@@ -88,9 +93,9 @@ class IncarnationRecorder:
         )
 
     def _store(self) -> None:
-        """Write each peer's latest known start (incarnation) to the storage.
+        """Write the record of each peer's latest known start to the storage.
 
-        At most one write is in flight. Changes that occur during a write are combined into the next write.
+        Only one write runs at a time. If the record changes during a write, one more write follows.
         """
         self._is_dirty = True
         if self._is_writing:

@@ -111,14 +111,14 @@ class DnsCache:
         missing: Callable[[], Mapping[MemberId, Collection[HostName]]],
         found: Callable[[MemberId], None],
     ) -> NoReturn:
-        """Resolve the names of disconnected members periodically, one name at a time.
+        """Resolve the DNS names of disconnected members periodically, one name at a time.
 
         Args:
-            missing: returns the disconnected members and their names.
-            found: called with each member whose addresses have changed.
+            missing: a callback that returns the DNS names of each disconnected member.
+            found: a callback that receives a member's id whenever that member's IP addresses change.
         """
         while True:
-            # Sleep before the first lookup, since most members connect without one.
+            # Sleep first, because most members connect without needing a DNS lookup.
             await trio.sleep(POLL_INTERVAL_S)
             for member, names in missing().items():
                 for name in list(names)[:NAMES_MAX]:

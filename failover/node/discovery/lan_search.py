@@ -53,14 +53,14 @@ changes when the member's addresses or the cluster's secrets change.
 
 @ki_protected
 class LanSearch:
-    """Searches the LAN for disconnected members, and announces this member's addresses meanwhile.
+    """Searches the LAN for disconnected members, and announces this member's addresses during the search.
 
     Args:
-        context: this member's shared context.
+        context: the objects that this member's components share.
         transport: this member's transport, which provides the addresses to announce.
-        open_board: starts mDNS.
-        members: returns the members to search for.
-        on_found: called with a member that has new addresses.
+        open_board: a function that starts mDNS.
+        members: a callback that returns the members to search for.
+        on_found: a callback that receives a member's id when new addresses are found for that member.
     """
 
     def __init__(

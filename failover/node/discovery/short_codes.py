@@ -38,8 +38,9 @@ RECEIVE_BATCH_SIZE = 64
 of datagrams cannot prolong the call.
 """
 INVITE_GRACE_S = 60.0
-"""The ticket behind a short code stays valid this many seconds longer than the code, so that a joiner that redeems
-the code at the last moment can still use the ticket.
+"""How many seconds longer a short code's ticket stays valid than the code itself.
+
+A joiner that exchanges the code for the ticket at the last moment then still has time to join.
 """
 
 
@@ -95,17 +96,20 @@ class OwnShortCode:
         """The counts of dropped datagrams, by reason."""
 
     def open(self, ticket: str, uses: int, valid_s: float, is_good: Callable[[], bool], title: str = "") -> str:
-        """Close the previous short code, open a new code for the ticket, and return the new code.
+        """Create and return a short code that joiners can exchange for `ticket`.
+
+        The previous code is invalidated, even if this method fails.
 
         Args:
-            ticket: the ticket that the code is exchanged for.
+            ticket: the ticket to hand out.
             uses: how many times the ticket may be handed out.
             valid_s: the code's lifetime in seconds.
-            is_good: returns whether the ticket is still valid. The code is closed once this returns False.
-            title: a result of `sanitize_title`, which is published on the LAN along with the code, or "" for an
-                unlisted code.
+            is_good: a callback that returns whether the ticket is still valid. The code is invalidated once the
+                callback returns False.
+            title: the game's title, as returned by `sanitize_title`. The title and the code are published on the
+                LAN. Pass "" to keep the game unlisted.
 
-        Raises PortInUse or Unreachable if the sockets cannot be opened. The previous code is closed even then.
+        Raises PortInUse or Unreachable if the sockets cannot be opened.
         """
         from failover.net.lan.short_code_server import CodeServer  # noqa: PLC0415
 

@@ -63,13 +63,13 @@ class Host(Generic[View]):
     def lease_s(self) -> float:
         """The time left on the host's lease in seconds, or 0 if this member is no longer the host.
 
-        No other member can become the host before the lease ends, even if this member is disconnected. Use the
-        value as the deadline for external work that must stop in time even if this process cannot stop it.
+        No other member can become the host before the lease ends, even if this member is disconnected or its
+        process dies. Use the value as a deadline for external work that must end before another host takes over.
+        That work then stops in time even if this process is unable to stop it.
 
-        The guarantee holds even if this process dies. Fast crash detection (the exit notice) would let another
-        member take over before the lease ends, so reading this property turns it off for this member, as
-        `Settings(exit_notice=False)` does. If you only need to know whether this member is still the host, use
-        `is_running`.
+        Reading this property turns off fast crash detection for this member, as `Settings(exit_notice=False)`
+        does. With fast crash detection, another member could take over after a crash before the lease has ended.
+        If you only need to know whether this member is still the host, use `is_running`.
         """
         if self._session.is_running():
             self._session.context.exit_notice.turn_off()

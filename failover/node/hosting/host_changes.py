@@ -42,13 +42,18 @@ class HostChanges:
         self.term = Term(0)
         """The Raft term of the last host that was reported to the application."""
         self._election: tuple[float, float, float] | None = None
-        """The timing of the current election, or None if there is no election. The three values are: when this
-        member first noticed the election, when the old host's last message arrived, and for how many seconds this
-        member last promised not to vote for another host.
+        """The timing of the current election, or None if there is no election.
+
+        The tuple holds three values:
+
+        1. When this member first noticed the election.
+        2. When the old host's last message arrived.
+        3. The duration of this member's last promise not to vote against the old host, in seconds.
         """
         self._own_end: StopReason | None = None
-        """The reason why this member stopped being the host. It is reset to None once the next host has been
-        reported.
+        """The reason why this member stopped being the host.
+
+        The field is reset to None when `HostChanged` is emitted for the next host.
         """
         self._is_quorum_lost = False
         self.timeline: deque[Change] = deque(maxlen=TIMELINE_MAX)
@@ -68,8 +73,8 @@ class HostChanges:
             voters = len(view.membership.voters) if view.membership else 0
             self._emit(QuorumLost(view.quorum_loss.reachable, voters, tuple(name for name in names if name)))
         elif view.quorum_loss is None and view.host is not None:
-            # The quorum can return without a new host or term, if this member was the only one that was
-            # disconnected.
+            # If only this member was disconnected, it returns to the same host in the same term. No `HostChanged`
+            # follows in that case, so report here that the quorum is back.
             self._regain_quorum()
 
     def on_stop_host(self, reason: StopReason) -> None:
@@ -84,8 +89,8 @@ class HostChanges:
         began_at, last_contact_at, promise_s = self._election or (now, now, 0.0)
         silence_s = max(0.0, began_at - last_contact_at) if self.term else 0.0
         cause = self._cause(silence_s, promise_s) if self.term else "founded"
-        # The old host was probably still running until its next heartbeat was due, so that interval does not count
-        # as downtime.
+        # The old host was probably still running between its last message and the time when its next heartbeat was
+        # due. Do not count that heartbeat interval as downtime.
         if cause in ("crashed", "handed over"):
             silence_s = max(0.0, silence_s - self._heartbeat_s)
         reason = "silent" if cause == "crashed" else cause
@@ -97,14 +102,17 @@ class HostChanges:
         self._emit(event)
 
     def _cause(self, silence_s: float, promise_s: float) -> str:
-        """Return the reason why the previous host, whose term is `self.term`, was replaced."""
+        """Return why the previous host was replaced: "handed over", "crashed" or "silent" (it timed out).
+
+        `self.term` must still be the previous host's term.
+        """
         if self._own_end is not None:  # this member was the old host, so it knows the reason directly
             return "handed over" if self._own_end == StopReason.HANDED_OVER else "silent"
         if self._view.crashed_term == self.term:
             return "crashed"
-        # In a planned handover, the old host sends the voters a message that releases its lease. Learners do not
-        # get that message. They infer a handover if the election starts long before the old host could have timed
-        # out.
+        # In a planned handover, the old host notifies the voters that it has released its lease. Learners are not
+        # notified, so they rely on timing. If the election began long before the old host could have timed out,
+        # they assume a handover.
         return "handed over" if self._view.released_term >= self.term or silence_s < promise_s / 2 else "silent"
 
     def _regain_quorum(self) -> None:

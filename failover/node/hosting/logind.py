@@ -66,9 +66,9 @@ async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
 def _is_prepare_for_sleep(message: Message) -> bool:
     """Return whether the message is a PrepareForSleep signal that really comes from logind.
 
-    The bus delivers a broadcast only if it matches our match rule, which requires the sender to own logind's bus
-    name. A signal that is addressed directly to this process bypasses the rule, and any local program can send
-    such a signal, so it is rejected.
+    A broadcast signal can be trusted, because this process subscribes only to broadcasts from logind, and the bus
+    enforces that filter. The filter does not apply to a signal that is addressed directly to this process. Any
+    local program can send such a signal, so this function rejects signals that have a destination.
     """
     fields = message.header.fields
     return fields.get(HeaderFields.member) == "PrepareForSleep" and HeaderFields.destination not in fields

@@ -57,7 +57,7 @@ def _is_expected_when_stopping(error: Exception) -> bool:
 
 @ki_protected
 class ServerRunner:
-    """Starts a `HostSession` and the server function when this member becomes the host, and stops both after."""
+    """Runs the server function and its `HostSession` for as long as this member is the host."""
 
     def __init__(
         self, context: NodeContext, approval: JoinApproval, unreliable: UnreliableMessages, serve: Serve | None
@@ -113,8 +113,8 @@ class ServerRunner:
     def on_request(self, sender: MemberId, ask: Ask | KeyedAsk) -> None:
         """Handle a member's request to the host.
 
-        A request that is addressed to a different Raft term is dropped, so that a delayed duplicate is never
-        applied.
+        Each request carries the Raft term of the host that it was sent to. A request for any other term is
+        dropped, so that a delayed duplicate from an earlier term is never applied.
         """
         view, session = self._loop.engine.view, self.session
         if ask.term != view.term or view.role is not Role.LEADER or self._context.replica.is_witness:

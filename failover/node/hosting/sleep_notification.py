@@ -175,7 +175,7 @@ def _register_with_macos(relay: _Relay) -> object:
             elif message in (_HAS_POWERED_ON, _WILL_NOT_SLEEP):
                 relay.announce(False)
         finally:
-            # MacOS delays sleep by 30 seconds unless these are acknowledged.
+            # Acknowledge these two messages, or else macOS delays sleep by 30 seconds.
             if message in (_CAN_SLEEP, _WILL_SLEEP):
                 iokit.IOAllowPowerChange(ctypes.c_uint32(connection), ctypes.c_void_p(notification))
 

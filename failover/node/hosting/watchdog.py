@@ -1,19 +1,21 @@
-"""The watchdog: a small helper process that notifies the other members when its member's process ends.
+"""The watchdog: a small helper process that notifies a member's peers when the member's process ends.
 
-This message, the exit notice, lets the other members elect a new host at once, without waiting for the lease to
-expire. It must therefore never be sent while the member can still act as host. Only a handle to the member's
-process proves that the process has ended. A closed pipe does not, because `exec` and `os.closerange` close pipes
-too.
+The notification is called the exit notice. It lets the peers elect a new host at once, without waiting for the old
+host's lease to expire. The notice must therefore never be sent while the member can still act as host. To be sure
+that the member's process has ended, the watchdog waits on an operating system handle for that process. A closed
+pipe would be no proof, because `exec` and `os.closerange` close pipes too.
 
 A notice is valid only if it contains a secret that the watchdog generates. The member learns only the hash of that
-secret, called the commitment, and publishes it to the other members.
+secret, called the commitment. The member publishes the hash, so that its peers can verify the notice.
 
 This file runs as a script under `python -I -S`, so it may import only the standard library. `watchdog_runner`
-starts it, and the two exchange lines of ASCII:
+starts the script and exchanges lines of ASCII with it:
 
-    stdin, first line   PID HEADER SOCKET      the header in hex; a descriptor, or `socket.share` data in hex
-    stdout, once        COMMITMENT             in hex, after the process handle has been opened
-    stdin, afterwards   IP,PORT IP,PORT ...    the destinations; each line replaces the previous one
+    stdin, first line   PID HEADER SOCKET      the member's pid, the notice's header and the member's socket
+    stdout, once        COMMITMENT             written after the process handle has been opened
+    stdin, afterwards   IP,PORT IP,PORT ...    the peers' addresses; each line replaces the previous one
+
+HEADER and COMMITMENT are in hex. SOCKET is either a file descriptor, or the result of `socket.share` in hex.
 """
 
 from __future__ import annotations
@@ -44,17 +46,18 @@ _SYS_PIDFD_OPEN = 434
 class ProcessHandle:
     """A reference to the member's process that stays valid even if its pid is reused.
 
-    The pid cannot have been reused before the handle was opened. The watchdog's notice is accepted only if the
-    member has published the hash of the watchdog's secret, and the member can do that only if it is still alive
-    after the handle was opened.
+    The member could die, and its pid be reused, before this handle is opened. The handle would then refer to the
+    wrong process, but that is harmless. Peers accept the watchdog's crash report only if the member has published
+    the hash of the watchdog's secret. The watchdog reveals that hash only after opening the handle, so a member
+    that died earlier cannot have published it.
     """
 
     def __init__(self, pid: int) -> None:
         if sys.platform == "win32":
             self._handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, pid)
         elif os.getppid() != pid:
-            # If the watchdog ran in a different pid namespace than the member, this pid would identify an
-            # unrelated process.
+            # The member should be the watchdog's parent. If the two run in different pid namespaces, `pid` may
+            # identify an unrelated process here.
             raise ProcessLookupError(f"process {pid} is not the watchdog's parent")
         elif sys.platform == "linux":
             self._handle = _open_pidfd(pid)
@@ -77,8 +80,8 @@ if sys.platform == "linux":
     def _open_pidfd(pid: int) -> int:
         if hasattr(os, "pidfd_open"):
             return os.pidfd_open(pid)
-        # Python builds that target an old glibc lack `os.pidfd_open` even if the kernel supports it, so make the
-        # system call directly.
+        # Python lacks `os.pidfd_open` if it was built for an old glibc. The kernel may still support the system
+        # call, so call it directly.
         import ctypes  # noqa: PLC0415  # costs memory that other builds can save
 
         descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(_SYS_PIDFD_OPEN, pid, 0)
@@ -117,8 +120,8 @@ class Watchdog:
                 try:
                     self._socket.sendto(self._header + secret, destination)
                 except OSError:
-                    # A failed send is harmless if any peer gets the notice, because peers forward it to each
-                    # other.
+                    # Ignore the error. It is enough that one peer receives the crash report, because the peers
+                    # forward the report to each other.
                     continue
 
     def _read_destinations(self) -> None:
@@ -127,8 +130,8 @@ class Watchdog:
                 self._destinations = [self._parse_address(word) for word in line.split()]
         finally:
             if not self._member.wait(EXIT_GRACE_S):
-                # The member closed the pipe but is still running. Exit to free the UDP port, which the program may
-                # want to open again after an exec.
+                # The member closed the pipe but is still running, for example after an `exec`. Exit to release the
+                # shared UDP port, because the program may want to bind that port again.
                 os._exit(0)
 
     def _parse_address(self, word: str) -> tuple[str, int]:

@@ -48,8 +48,8 @@ def watchdog_command() -> list[str] | None:
         return [psutil.Process().exe(), WATCHDOG_ARGUMENT] if _has_freeze_support else None
     executable = sys.executable or ""
     if sys.platform == "win32":
-        # Bypass a virtual environment's python.exe. It is only a launcher that starts another process, and
-        # `socket.share` needs the pid of the process that will use the socket.
+        # Use the base interpreter. A virtual environment's python.exe is only a launcher that runs the interpreter
+        # as a second process. `socket.share` needs the interpreter's pid, not the launcher's.
         executable = getattr(sys, "_base_executable", executable)
     is_embedded = not sys.orig_argv or not _INTERPRETER_NAME.fullmatch(os.path.basename(executable))
     return None if is_embedded else [executable, "-I", "-S", os.path.abspath(watchdog.__file__)]

@@ -1,7 +1,7 @@
 """Starts and supervises the watchdog, the helper process that reports this member's crash to its peers.
 
-This module sends the peers' addresses to the watchdog. It also publishes the watchdog's commitment, a hash with
-which the peers verify the crash report.
+This module keeps the watchdog informed of the peers' addresses. The watchdog's crash report contains a secret.
+This module sends the hash of that secret to the peers in advance, so that they can verify the report.
 
 The watchdog only makes failover faster. If anything goes wrong here, the other members detect a crash through the
 usual timeout.
@@ -48,8 +48,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
     if not context.settings.exit_notice or context.replica.is_witness:
         return
     if not isinstance(transport, UdpTransport) or context.loop.clock is not system_clock:
-        # The watchdog cannot use a custom transport, which ends with this process. A simulation must not start
-        # real processes.
+        # The watchdog needs a real UDP socket, because a custom transport stops working when this process ends.
+        # Simulations get no watchdog either, because they must not start real processes.
         return
     pid = os.getpid()
     while not _may_host_others(context):  # noqa: ASYNC110  # cheaper than waking up for every applied entry
@@ -62,7 +62,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         )
         return
     delay_s = RESTART_DELAY_MIN_S
-    # Stop in a forked child, because the child's exit would not prove that the member has ended.
+    # Leave the loop if this process is a fork of the member's process. A watchdog started here would mistake the
+    # fork's exit for a crash of the member.
     while context.exit_notice.is_on and os.getpid() == pid:
         level = logging.WARNING if delay_s == RESTART_DELAY_MIN_S else logging.DEBUG
         try:
@@ -98,8 +99,9 @@ async def _run_once(command: list[str], context: NodeContext, transport: UdpTran
         assert process.stdin is not None and process.stdout is not None
         shared = _share_socket(transport.fileno(), process.pid)
         await process.stdin.send_all(f"{os.getpid()} {EXIT_NOTICE_HEADER.hex()} {shared}\n".encode())
-        # Send the peers' addresses before publishing the hash of the watchdog's secret, so that the watchdog can
-        # reach the peers as soon as they would accept its notice.
+        # Give the watchdog the peers' addresses first, and publish the hash of its secret afterward. Peers accept
+        # the watchdog's crash report as soon as they have the hash, so the watchdog must be able to reach them by
+        # then.
         sent = _destinations(context)
         await process.stdin.send_all(sent)
         commitment = await _receive_commitment(process.stdout)
@@ -130,7 +132,7 @@ async def _open_process(command: list[str], socket_descriptor: int) -> AsyncIter
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
-        cwd=os.sep,  # a process in the game's working directory could prevent its removal
+        cwd=os.sep,  # do not keep the game's directory in use, which could prevent deleting it
         **options,
     )
     assert process.stdio is not None
@@ -179,7 +181,8 @@ async def _receive_commitment(stream: trio.abc.ReceiveStream) -> bytes:
 def _destinations(context: NodeContext) -> bytes:
     """Encode the other members' addresses as a line of input for the watchdog process.
 
-    Only direct addresses are included. Voters come first, because they are the ones that elect the next host.
+    Members that are reachable only through a relay are omitted. Voters come first, because they elect the next
+    host.
     """
     membership = context.loop.engine.view.membership
     members = [*sorted(membership.all_voters), *sorted(membership.learners)] if membership else []
