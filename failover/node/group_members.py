@@ -86,7 +86,8 @@ class GroupMembers:
                             nursery.start_soon(self._answer, message, source)
                             if self._may_give_up and self._is_quorum_impossible(message, clock()):
                                 self._give_up(
-                                    "too few of the group's machines belong to this cluster to form a quorum"
+                                    "this cluster cannot reach a quorum, because too many of the group's "
+                                    "machines are not members of it"
                                 )
                         case NeverHadHost(cluster) if (
                             cluster != self._cluster and self._components.engine.view.leader is not None
@@ -186,7 +187,7 @@ class GroupMembers:
         if (
             self._components.server.session is None
             or len(members) <= self._channel.group.machines
-            or len(joined) < len(self._tickets)  # removing a member would invalidate tickets that are still unused
+            or len(joined) < len(self._tickets)  # a removal would invalidate the unused tickets
         ):
             return
         names = {each.name for each in members if each.is_connected}

@@ -177,8 +177,8 @@ def _check_timeouts(
         _raise_unreachable(contacts, transport)
     if now - progress.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
-            f"the cluster responded, but did not admit this member within {ADMITTED_WITHIN_S:g} s; of its "
-            "members, too few are connected to elect a host, so try again when more are online"
+            f"the cluster responded, but did not admit this member within {ADMITTED_WITHIN_S:g} s; too few "
+            "members are connected to elect a host; try again when more members are online"
         )
     if now - began > CONFIRMED_WITHIN_S:
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")
@@ -201,7 +201,7 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
         names = ", ".join(repr(name_of(address)) for address in addresses)
         raise Unreachable(
             f"no response from {names} within {UNREACHABLE_AFTER_S:g} s; check that the game is still "
-            "running, that all members use the same kind of transport, and that the ticket is current "
+            "running and that all members use the same kind of transport; otherwise ask for a new ticket "
             f"({_STALE_TICKET_HINT})"
         )
     raise Unreachable(

@@ -116,7 +116,9 @@ async def rejoin(
         accepted = await join_client.ask(contacts, None)
     except Unreachable as error:
         log.warning(
-            "cannot rejoin generation %s (%s); resuming the current generation", plan.generation.hex()[:6], error
+            "cannot move this member to generation %s of the cluster (%s); it stays in its current generation",
+            plan.generation.hex()[:6],
+            error,
         )
         return None
     if accepted.generation != plan.generation:
@@ -157,7 +159,9 @@ def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
         return 0, ""
     if not isinstance(path, Path):
         log.warning(
-            "discarding %d commands that only this member has, because its storage is not a file", len(lines)
+            "discarding %d commands that the other generation lacks; they cannot be saved, because this "
+            "member has no storage file",
+            len(lines),
         )
         return len(lines), ""
     beside = _free_name(path, plan.left)
@@ -212,7 +216,7 @@ def _free_name(path: Path, left: Generation) -> Path:
         beside = path.with_name(f"{path.name}.left-{left.hex()[:8]}{again}.jsonl")
         if not beside.exists() and not beside.with_suffix(".snapshot").exists():
             return beside
-    raise AssertionError("unreachable: count() never ends")
+    raise AssertionError("the loop over count() is infinite, so this line cannot be reached")
 
 
 def _write_atomically(path: Path, chunks: Iterable[bytes]) -> None:

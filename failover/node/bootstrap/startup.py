@@ -299,11 +299,14 @@ def _check_start(storage: Storage, start: StartOptions) -> None:
             else "a ticket to join a cluster, or create=True to create one"
         )
         raise StorageMissing(
-            f"{'this storage is empty; ' if identity is None else interrupted}pass {remedy} (or check that this "
-            "is the right storage)"
+            f"{'this storage is empty; ' if identity is None else interrupted}check that you opened the "
+            f"right storage, or pass {remedy}"
         )
     if start.ticket is not None and identity is not None and identity.cluster != start.ticket.cluster:
-        raise BadTicket("the ticket is for a different cluster than this storage; use a new storage to join it")
+        raise BadTicket(
+            "the ticket and this storage belong to different clusters; to join with this ticket, use a new "
+            "storage file"
+        )
 
 
 @contextmanager

@@ -49,8 +49,8 @@ def refuse_copy(get_note: GetNote) -> None:
 def storage_copied_error() -> StorageCopied:
     """Return the error that explains that this storage is a copy."""
     return StorageCopied(
-        "this storage is a copy or an old backup: another member has seen this member run with a newer "
-        "version of the file; move the file away and join again with a ticket"
+        "this storage is a copy or an old backup: a peer has seen this member use a newer version of the "
+        "storage file; move the file away and join again with a ticket"
     )
 
 
@@ -67,7 +67,9 @@ def read_incarnations(note: bytes | None) -> dict[MemberId, SealedIncarnation]:
     if note is None:
         return {}
     if len(note) % _ROW.size:
-        raise StorageCorrupt("the storage's record of other members' incarnations is corrupt; nothing was changed")
+        raise StorageCorrupt(
+            "the storage's record of when the other members last started is corrupt; the storage was not modified"
+        )
     return {
         MemberId(member): SealedIncarnation(incarnation, seal)
         for member, incarnation, seal in _ROW.iter_unpack(note)

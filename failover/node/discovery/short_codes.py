@@ -146,7 +146,10 @@ class OwnShortCode:
         """
         shown = sanitize_title(title)
         if self._server is None or not self._server.title:
-            raise UsageError("no short code is listed; open one with short_code(listed=...)")
+            raise UsageError(
+                "cannot change the title, because no short code is listed on the LAN; call "
+                "short_code(listed=...) first"
+            )
         self._server.title = shown
 
     async def _serve(
@@ -216,12 +219,14 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     if seeker.ticket is not None:
         return seeker.ticket
     if seeker.server_count:
-        raise Unreachable("a different short code is open on this network; check the code, or ask for a new one")
+        raise Unreachable(
+            "a different short code is open on this network, but no game accepted this code; check the code "
+            "for typos, or ask for a new one"
+        )
     raise Unreachable(
         "no game on this network has this short code; check that both computers are on the same network "
-        "and that no firewall blocks UDP (a stateful firewall running on this computer drops replies to "
-        "short code queries); otherwise ask for a new code, or for a ticket, which works despite a "
-        "stateful firewall"
+        "and that no firewall blocks UDP, or ask for a new code; if this computer runs a stateful "
+        "firewall, ask for a ticket instead, because such a firewall blocks short codes"
     )
 
 

@@ -160,8 +160,7 @@ class ServerRunner:
     def _on_failure(self, error: Exception) -> None:
         self._failure = error
         log.error(
-            "the server function failed; this member is giving up the host role and will avoid it for a "
-            "backoff period",
+            "the server function failed; giving up the host role, and avoiding the role for a while",
             exc_info=error,
         )
         self._backoff_s = min(2 * self._backoff_s or self._context.settings.serve_back_off_s, BACKOFF_MAX_S)

@@ -80,7 +80,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
             return
         if not context.exit_notice.is_on:
             log.info(
-                "fast crash detection (the exit notice) is off, because the server function read Host.lease_s"
+                "fast crash detection is now off for this member, because the server function accessed "
+                "Host.lease_s"
             )
             return
         log.log(level, "the watchdog process ended unexpectedly; restarting it")
