@@ -38,9 +38,13 @@ to be demoted from voter to learner.
 """
 CLOSE_MAX_S = 6.0
 VOTE_TAKEN_S = 0.5
-"""A shorter timeout for closing, in seconds, which is also extended by `CLOSE_ROUND_TRIPS` round trips. It applies
-when the host may never confirm that this member can go. If `voters_kept` is above 1, the host may keep this member
-as a voter, and a host with an older library version sends no confirmation to learners.
+"""How long a closing member waits for a confirmation that the host may never send, in seconds.
+
+The wait is extended by `CLOSE_ROUND_TRIPS` round trips. A closing member normally waits until the host confirms
+that its vote is not needed. That confirmation can fail to arrive in two cases:
+
+- `voters_kept` is above 1, and the host keeps this member as a voter.
+- This member is a learner, and the host runs an older library version that does not confirm to learners.
 """
 RETRY_S = 0.02
 SLEEP_EXPECTED_S = 30.0
@@ -56,8 +60,8 @@ FIRST_STATE_POLL_S = 1.0
 async def _warm_up() -> None:
     """Import modules and compile message codecs in the background, so that a failover never waits for them.
 
-    Startup skips this work. The import takes a few milliseconds, and compiling each message class takes about one
-    millisecond. Other tasks run between these steps.
+    This work is deferred until after startup, to keep startup fast. The import takes a few milliseconds, and
+    compiling each message class takes about one millisecond. Other tasks can run before each class is compiled.
     """
     importlib.import_module("failover.node.status")
     for codec in (WIRE, RECORDS, ACTIONS, REQUESTED_ACTIONS):
@@ -126,10 +130,10 @@ class Node:
                     self._nursery.cancel_scope.cancel()
 
     def _start_heartbeat_thread(self) -> HeartbeatThread | None:
-        """Start the thread that sends heartbeats while the application blocks the main loop.
+        """Start and return the thread that sends heartbeats while the application blocks the main loop.
 
-        Returns None instead if this member is a witness, which never hosts, or if the transport or clock may not
-        be thread-safe.
+        Returns None if no thread is started. A witness needs no such thread, because it is never the host. A
+        custom transport or clock rules the thread out, because either might not be thread-safe.
         """
         loop, transport, settings = self.parts.loop, self.parts.transport.real, self.parts.context.settings
         is_own = loop.clock is not system_clock or settings.net.faults.is_on
@@ -145,7 +149,7 @@ class Node:
             await task()
 
     async def _guarded(self, task: Callable[[], Awaitable[None]]) -> None:
-        """Run a task of the main loop, and stop the member if it raises."""
+        """Run one of the main loop's tasks. If the task raises an exception, stop the member."""
         try:
             with trio.CancelScope() as scope:
                 self._loop_tasks.append(scope)
@@ -168,7 +172,8 @@ class Node:
                 nursery.start_soon(parts.lan_search.run)
             if self._group_members is not None:
                 nursery.start_soon(self._group_members.run)
-            if parts.loop.clock is system_clock:  # a simulated computer does not sleep when the real one does
+            # A simulation must ignore the real computer's sleep notifications.
+            if parts.loop.clock is system_clock:
                 nursery.start_soon(watch_sleep, self.before_sleep, self.after_wake)
             await parts.lifecycle.is_over.wait()
             for task in self._loop_tasks:
@@ -243,8 +248,8 @@ class Node:
         try:
             await parts.requests.act(RemoveMember(parts.context.me))
         except BaseException as error:
-            # The request has succeeded if this member was notified of its removal before the reply arrived. Any
-            # other error is a real failure.
+            # A peer may notify this member of its removal before the host's reply arrives. The request then raises
+            # `OutcomeUnknown`, although it has succeeded. Any other error is a real failure.
             if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown)):
                 self._count_leaving(-1)
                 raise
@@ -282,8 +287,8 @@ class Node:
     async def _give_up_role_and_vote(self) -> None:
         """Hand over the host role if this member has it, and wait until this member is no longer a voter.
 
-        The wait ends when the other members neither need this member's vote nor can promote it to voter, or when a
-        timeout expires.
+        This member also waits until the host can no longer promote it to voter. If either wait times out, the
+        method returns anyway.
         """
         lifecycle, loop = self.parts.lifecycle, self.parts.loop
         began = trio.current_time()

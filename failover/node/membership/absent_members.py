@@ -21,9 +21,10 @@ from failover.raft.core import Core
 from failover.state.cluster_info import ClusterInfo
 
 INACTIVE_MAX = 40
-"""The maximum number of inactive members (members that were evicted while offline, but may return). The number is
-limited because each of them knows the cluster's secrets, and because their addresses and cached replies take up
-space in every snapshot.
+"""The maximum number of inactive members. An inactive member was evicted while offline, but may return.
+
+There are two reasons for the limit. Every inactive member knows the cluster's secrets, and its addresses and
+cached replies take up space in every snapshot.
 """
 CONNECTED_S = 5.0
 """A member counts as connected for this many seconds after its last message."""
@@ -38,15 +39,18 @@ quick restart.
 class AbsentMembers:
     """Chooses the disconnected members that the host should evict.
 
-    An instance lasts for one period as host. Use it only while no membership change is in flight.
+    A new instance is created each time this member becomes the host. Do not call its methods while a membership
+    change is in progress.
     """
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._loop = context.loop
         self._hosting_since = context.loop.clock()
-        """When this member became the host. Unresponsiveness is measured from this time at the earliest, because
-        only the host is in contact with all members.
+        """When this member became the host.
+
+        Only the host is in regular contact with all members. A member's silence before this time therefore means
+        nothing, and does not count toward its eviction.
         """
 
     def are_all_connected(self) -> bool:
@@ -84,8 +88,9 @@ class AbsentMembers:
         return [member for member in self._context.active_members() if member in learners]
 
     def _longest_disconnected(self, members: Iterable[MemberId]) -> MemberId | None:
-        # This host may never have received a message from some members. Among those, choose the member whose last
-        # request has the lowest session number, which means that it was started longest ago.
+        # Several members can tie, because this host may never have received a message from any of them. Break the
+        # tie by the session number of each member's last request. That number is based on the member's start time,
+        # so the member that started longest ago is chosen.
         newest_session = self._context.replica.client_sessions.newest_session
         return min(
             members, key=lambda member: (self._last_contact_at(member), newest_session(member)), default=None

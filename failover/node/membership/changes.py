@@ -1,9 +1,12 @@
 """The host's side of membership: validates admissions, removals and invites, and appends them to the log.
 
-Membership has two layers. The Raft membership lists the voters and learners, and takes effect as soon as its entry
-is appended. The cluster info is replicated state that holds names, addresses, invites and secrets, and changes
-only when an entry is applied. An admission or removal updates both layers with a single log entry. This module
-adds and removes members, and the Raft core decides which of them vote.
+Membership has two layers:
+
+- The Raft membership lists the voters and learners. It changes as soon as a log entry is appended.
+- The cluster info holds names, addresses, invites and secrets. It changes only when a log entry is applied.
+
+An admission or removal updates both layers with a single log entry. This module adds and removes members, and the
+Raft core decides which members vote.
 
     joiner --admit--> learner <--Raft core--> voter
                        |   ^
@@ -11,27 +14,29 @@ adds and removes members, and the Raft core decides which of them vote.
                        v   |
                       inactive
 
-Any member can send a system action to the host as a request. A joiner is not a member yet, so the member that it
-contacted forwards its request (`joiners`). The host then proceeds as follows:
+A system action is a request that the library handles itself, such as an admission. Any member can send one to the
+host. A joiner is not a member yet, so the member that it contacted forwards its request (see `joiners`). The host
+then proceeds as follows:
 
-1. It refuses an action that the sender may not request, or that some member's library does not support.
-2. For an admission, it checks the invite and the versions, and asks the application if that is configured
-   (`join_approval`).
+1. It refuses the action if the sender is not allowed to request it, or if any member's library is too old for it.
+2. For an admission, it checks the invite and the versions. If joiners need approval, it also asks the application
+   (see `join_approval`).
 3. It queues admissions, removals and new invites, and appends all other actions immediately.
-4. It starts a queued change only after the previous membership change has been applied locally, because that
-   change may have used up the invite. Admissions are therefore validated again at this point. A change that cannot
-   start yet stays queued and does not block the others.
+4. It starts a queued change only after it has applied the previous membership change. The previous change may have
+   used up an invite, so an admission is validated again at this point. A change that cannot start yet stays
+   queued, and does not block later changes.
 
 The queue is not replicated. After a host migration, the senders retransmit their requests to the new host. A host
 never removes itself: it hands over, and its successor performs the removal. When the cluster has `MEMBERS_MAX`
-members, a disconnected learner is made inactive to free a slot (`absent_members`).
+members, a disconnected learner is made inactive to free a slot (see `absent_members`).
 
-A departing member knows the cluster's secrets, and keeps receiving the log while joint consensus needs its vote.
-The host therefore appends new secrets only after the joint phase has ended. The cluster info records that this
-rotation is due, so a new host completes it. New invites contain a secret too, and wait for the same point.
+A departing member knows the cluster's secrets, so the host must replace them. During joint consensus, the
+departing member still votes and receives the log. The host therefore appends the new secrets only after joint
+consensus has ended. New invites wait just as long, because each invite contains a secret too. The cluster info
+records that new secrets are due, so that the next host can create them after a host migration.
 
-While no change is in flight, the host also raises the cluster's version and feature level to the highest that all
-members support.
+While no change is in progress, the host also upgrades the cluster to the newest application version and library
+features that all members support.
 """
 
 from __future__ import annotations
@@ -114,8 +119,10 @@ class MembershipChanges:
         that entry is applied, so that joiners are checked against the new version.
         """
         self._checked_info: ClusterInfo | None = None
-        """The latest `ClusterInfo` that was found to need neither a version upgrade nor the removal of a member.
-        The check is skipped until the `ClusterInfo` changes.
+        """The last `ClusterInfo` that the host checked without finding any work to do.
+
+        The check looks for a possible version upgrade and for members to remove. It is not repeated until the
+        `ClusterInfo` changes.
         """
 
     # --- requests from members ---
@@ -171,8 +178,8 @@ class MembershipChanges:
         for change in tuple(self._changes):
             if not self._is_idle():
                 return
-            # A change that cannot start yet, for example because the remaining voters would lack a quorum, stays
-            # queued and does not block later changes.
+            # Some changes cannot start yet, such as a removal that would leave too few voters for a quorum. Such a
+            # change stays in the queue, and the loop moves on to the next change.
             if self._begin(change) and change in self._changes:
                 self._changes.remove(change)
         cluster_info = self._replica.cluster_info
@@ -190,7 +197,7 @@ class MembershipChanges:
             else:
                 self._upgrade_version(cluster_info)
         if len(self._membership.members) > MEMBERS_MAX and self._is_idle():
-            self._make_room()  # a host with an older library version may have exceeded the limit
+            self._make_room()  # a previous host with an older library version may have admitted too many members
 
     @property
     def _membership(self) -> Membership:
@@ -211,15 +218,16 @@ class MembershipChanges:
         entropy = self._surroundings.entropy
         secrets = Secrets(version, SecretKey(entropy(32)), SecretKey(entropy(32)))
         if self._propose(None, NewSecrets(secrets)) is not None:
-            # This prevents a second rotation before the entry for the first one has been applied.
+            # Remember the version, so that the secrets are not replaced again while this log entry is waiting to
+            # be applied.
             self._appended_secrets_version = version
 
     def _upgrade_version(self, cluster_info: ClusterInfo) -> None:
-        """Raise the cluster's application version and protocol level to the highest that all members support."""
+        """Upgrade the cluster to the newest application version and library features that all members support."""
         due = cluster_info.supported_by_all()
         is_upgrade = (due.version, due.level) != (cluster_info.version, cluster_info.level)
-        # The versions recorded for this member may come from a different build that used the same storage earlier.
-        # Check that the running program really supports the upgrade.
+        # Check that this program itself supports the upgrade. The cluster's record of this member's versions may
+        # be wrong, because a different build of the program may have used the same storage earlier.
         if not is_upgrade or incompatibility(self._replica.versions, due.version, due.level) is not None:
             self._checked_info = cluster_info
         elif (index := self._propose(None, due)) is not None:
@@ -235,9 +243,9 @@ class MembershipChanges:
                 return self._open_invite(change.caller, change.action)
 
     def _open_invite(self, caller: Caller, invite: OpenInvite) -> bool:
-        """Append the invite to the log, and return False if that must be retried later.
+        """Append the invite to the log. Return False if the caller must try again later.
 
-        Invites wait for joint consensus to end, because until then a departing member still receives the log and
+        No invite is appended during joint consensus. In that phase, a departing member still receives the log, and
         could read the invite's secret.
         """
         return not self._membership.is_joint and self._propose(caller, invite) is not None
@@ -273,9 +281,10 @@ class MembershipChanges:
     def _has_other_witness(self, joiner: MemberId) -> bool:
         """Return whether the cluster has a witness (tie-breaking voter) other than the joiner.
 
-        A witness exists to make an even number of voters odd, so a second witness would never be useful. The
-        joiner is excluded because it counts as a witness as soon as its admission is appended to the log, and it
-        may retransmit its request before that entry is applied.
+        A witness exists to make an even number of voters odd, so a second witness would never be useful.
+
+        A joining witness appears in the Raft membership as soon as its admission is appended to the log. It may
+        then retransmit its join request, and must not be mistaken for a second witness.
         """
         return bool(self._membership.witnesses - {joiner})
 
@@ -319,7 +328,8 @@ class MembershipChanges:
     def _make_room(self) -> str:
         """Try to free a slot in a full cluster by evicting a disconnected learner.
 
-        Returns an error message if all learners are connected, and "" otherwise.
+        Returns an error message if no learner can be evicted because all are connected. Otherwise returns "", even
+        if no learner has been disconnected long enough yet.
         """
         if self._absent.are_all_connected():
             return f"the cluster is full: all {MEMBERS_MAX} members are connected, so one must leave first"
@@ -331,8 +341,8 @@ class MembershipChanges:
     def _remove(self, caller: Caller, member: MemberId) -> bool:
         membership = self._membership
         if member not in membership.members and member not in self._context.inactive_members():
-            # A member that asked to leave is not refused. It learns that it has left from a separate removal
-            # notice.
+            # The member is already gone. If it asked to leave, send no refusal: a separate message notifies it
+            # that it has been removed.
             if member != caller.member:
                 self._session.refuse(caller, "cannot remove a member that is not in the cluster")
             return True

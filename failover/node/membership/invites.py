@@ -61,7 +61,10 @@ class Invites:
         return self._directory.ticket(invite, self._own_address.info()).text()
 
     async def _ask(self, asked: OpenInviteFor) -> OpenInvite:
-        """Ask the host to open the invite, and return the invite with its expiry time on the local clock."""
+        """Ask the host to open the invite, and return the invite.
+
+        The returned expiry time is computed from this computer's clock, so it may differ from the host's value.
+        """
         invite = asked.from_now(self._context.surroundings.unix_time())
         try:
             await self._requests.act(asked)

@@ -1,8 +1,8 @@
 """Monitors this member's own addresses, and publishes any change in the replicated list of members.
 
-Connected peers do not need the published addresses, because they follow a roaming member by the source address of
-its datagrams (`net.peer.paths`). The published addresses are for joiners, for members that were offline when the
-address changed, and for a restart of the whole cluster.
+Connected peers do not need the published addresses. They learn a new address from the datagrams that arrive from
+it (`net.peer.paths`). The published addresses are needed by joiners, by members that were offline when the address
+changed, and by all members after the whole cluster restarts.
 """
 
 from __future__ import annotations

@@ -47,9 +47,10 @@ PEER_LIST_INTERVAL_S = 0.5
 """The interval at which a member without a leader asks its peers for their member lists."""
 UNKNOWN_PEERS_MAX = 8
 UNKNOWN_PEERS_S = 3.0
-"""How long this member tries to reach unknown members that appear in a peer's member list, in seconds. At most
-`UNKNOWN_PEERS_MAX` unknown members are tried. The limits matter because the listed addresses may belong to
-uninvolved third parties.
+"""How long this member tries to reach a member that it knows only from a peer's member list, in seconds.
+
+At most `UNKNOWN_PEERS_MAX` such members are tried. Both limits protect unrelated computers, whose addresses a peer
+could put in its list.
 """
 NO_RESPONSE_S = 10.0
 """If no peer has responded within this many seconds after startup, the member logs a message that suggests a
@@ -72,9 +73,11 @@ class PeerDirectory:
         self._replica = context.replica
         self._set_note = context.storage.set_note
         self._stored_records = StoredRecords.from_entries(stored, self._replica.kinds)
-        """The members and secrets found in the stored log at startup, including those in unapplied entries. The
-        `NOTE_CLUSTER` metadata record may be older than these, because it reflects only applied entries and a
-        crash can prevent its update.
+        """The members and secrets found in the stored log at startup, including those in unapplied entries.
+
+        The storage also holds members and secrets in its `NOTE_CLUSTER` metadata record, but that record may be
+        older than the log. The record reflects only applied entries, and a crash can prevent it from being
+        updated.
         """
         self._cluster_info_seen: ClusterInfo | None = None
         self._active_seen: dict[MemberId, MemberInfo] = {}
@@ -83,23 +86,27 @@ class PeerDirectory:
         self._departures = Departures(loop.clock)
         founded = [each for each, founder in self._stored_records.founders.items() if founder == self._id]
         self.started_generation = founded[-1] if founded and founded[-1] != startup.known.generation else None
-        """The generation (branch of the cluster's history) that this member started just before a crash, if the
-        log contains the generation but the `NOTE_CLUSTER` metadata record does not. Otherwise None.
+        """The generation (branch of the cluster's history) that this member was starting when it crashed, or None.
+
+        After such a crash, the new generation is in the log, but not yet in the `NOTE_CLUSTER` metadata record.
         """
         if self.started_generation is not None:
             loop.with_peers(lambda peers, _: peers.set_generation(founded[-1]))
         status = loop.engine.with_core(Core.status)
         self._stored = status.last_index, status.last_term
-        """The index and term of the last log entry at startup. Until the log has been replayed up to that entry,
-        the applied member list and secrets are out of date.
+        """The index and term of the last entry that was in the log at startup.
+
+        Until this member has applied that entry, the members and secrets in its replicated state may be out of
+        date.
         """
         self._was_behind = False
         self.names = names
         self.lan_addresses: Callable[[MemberId], Addresses] = lambda member: ()
         """A callback that returns the addresses that a given member has announced on the LAN."""
         self._introduced: dict[MemberId, MemberInfo] = {}
-        """Members from a peer's member list, which this member requested while it had no leader. One of these
-        members may be the host.
+        """Members that this member learned about by asking a peer for its member list.
+
+        This member asks while it knows no leader, because the host may be a member that it has not met yet.
         """
         self._introduced_at = -math.inf
 
@@ -124,8 +131,9 @@ class PeerDirectory:
                 self.notify_removed(member)
         self._sync_secrets(cluster_info)
         if cluster_info is None or is_replaying or is_behind:
-            # The log is still being replayed, so the applied state is out of date. Its invites may have been
-            # closed since, and the member list in the storage is newer.
+            # This member is still replaying its log, so the replicated state is out of date. Do not use the
+            # state's invites, because later entries may close them. Do not store its member list either, because
+            # the stored list is newer.
             return
         active = self._context.active_members()
         if cluster_info is self._cluster_info_seen and active == self._active_seen:
@@ -134,8 +142,8 @@ class PeerDirectory:
         invites = {invite.invite: invite.secret for invite in cluster_info.invites.values()}
         self._loop.with_peers(lambda peers, _: peers.set_invites(invites))
         if cluster_info.generation != self._engine.generation:
-            # The applied state still belongs to an earlier generation (branch of the cluster's history), so do not
-            # store it.
+            # This member has switched to a new generation (branch of the cluster's history), but has not applied
+            # that generation's first entry yet. Do not store the old generation's members and secrets.
             return
         known = JoinAccepted(
             self._secrets_seen,
@@ -157,14 +165,14 @@ class PeerDirectory:
         infos = dict(cluster_info.members) if cluster_info else {}
         if self._was_behind:  # skip members whose removal is in the stored log but has not been replayed yet
             infos = {member: info for member, info in infos.items() if member not in self._stored_records.departed}
-        # A joiner must keep the members that it learned about at admission, or it would not receive the rest of
-        # the log.
+        # A joiner's replicated state does not list all current members yet. Add the members that were named in the
+        # reply to its join request, because the joiner needs them to receive the rest of the log.
         if is_replaying:
             infos |= {info.member: info for info in self._startup.known.members}
         infos = self._introduced_to(infos.keys()) | infos
         members = {member: self._candidate_addresses(info) for member, info in infos.items()}
-        # During log replay, prefer the addresses in the stored member list, which are newer than those in a
-        # snapshot.
+        # While the log is being replayed, the replicated state may hold old addresses from a snapshot. Try the
+        # addresses in the stored member list first, because they are newer.
         if self._was_behind:
             for noted in self._startup.known.members:
                 members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
@@ -190,10 +198,11 @@ class PeerDirectory:
         self._loop.with_peers(lambda peers, now: peers.hurry(member, now))
 
     def _sync_secrets(self, cluster_info: ClusterInfo | None) -> None:
-        """Pass the newest cluster secrets from any source to the network layer.
+        """Pass the newest cluster secrets that this member knows to the network layer.
 
-        During log replay, the applied state holds old secrets. With only those, this member could not communicate
-        with peers that are several secret rotations ahead, and would never receive the rest of the log.
+        The replicated state is not the only source, because its secrets are outdated while the log is being
+        replayed. The cluster may have replaced its secrets several times since. Peers would then ignore this
+        member, and it would never receive the rest of the log.
         """
         known = {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
         known |= {each.version: each for each in self._startup.known.secrets}
@@ -226,11 +235,14 @@ class PeerDirectory:
 
     @property
     def parents(self) -> dict[Generation, Ancestor]:
-        """Maps each generation (branch of the history) that starts in the stored log to its parent generation."""
+        """The parent of each generation (branch of the cluster's history) that begins in the stored log."""
         return self._stored_records.parents
 
     def info(self, member: MemberId) -> MemberInfo:
-        """Return what this member knows about `member`, with the address that is currently in use listed first."""
+        """Return the name, addresses and versions of `member`, as far as they are known.
+
+        The address at which `member` is currently being reached comes first.
+        """
         cluster_info = self._replica.cluster_info
         address = self._engine.with_peers(lambda peers, _: peers.address_of(member))
         known = {info.member: info for info in self._startup.known.members} | self._stored_records.infos
@@ -299,8 +311,8 @@ class PeerDirectory:
                 warns_at = math.inf
                 self._log_if_no_response()
             if self._departures.recent or self._was_behind:
-                # Sync again, because a departed member may no longer need to be notified, or the log replay may
-                # have finished.
+                # Update the network layer again. The time for notifying a departed member may have run out, or the
+                # log replay may have finished.
                 self.sync()
             if self._engine.view.leader is None:
                 self._forget_unresponsive_introduced()
@@ -357,9 +369,10 @@ class PeerDirectory:
 
 
 def contact_of(info: MemberInfo) -> Contact:
-    """Return the addresses under which a member is listed in a ticket.
+    """Return the `Contact` that represents a member in a ticket.
 
-    If space is short, DNS names take priority, because they stay valid longer than IP addresses.
+    A contact holds only a few addresses. DNS names take priority, because they stay valid longer than IP
+    addresses.
     """
     names = info.parsed_names()
     return Contact(info.member, info.parsed_addresses()[: ADDRESSES_PER_CONTACT_MAX - len(names)], names)
@@ -415,8 +428,9 @@ class StoredRecords:
 
 Addresses = tuple[Address, ...]
 REMOVAL_NOTICE_S = 600.0
-"""How long after its removal a former member can still be notified of the removal, in seconds. For example, its
-laptop may have been asleep at the time.
+"""For how many seconds after a removal this member still notifies the removed member on request.
+
+The removed member may have missed the first notification, for example because its computer was asleep.
 """
 DEPARTED_MAX = 16
 
@@ -424,11 +438,11 @@ DEPARTED_MAX = 16
 class Departures:
     """Tracks recently departed members, so that they can be notified of their removal despite packet loss.
 
-    Departures are taken from the applied state, which reflects only committed entries. A departure is never
-    inferred from a member being unknown, because a lagging member could then send a removal notice to a current
-    member. No notice is sent while the Raft membership may still need the departing member's vote. The only
-    message accepted from a departed member is a request for the member list, and the reply to that request is the
-    removal notice.
+    A member counts as departed only if a committed and applied log entry has removed it. Being unknown to this
+    member is not enough. This member's log may lag behind, so an unknown peer may be a new member.
+
+    A departing member is not notified while Raft may still need its vote. After its departure, the only message
+    accepted from it is a request for the member list. The reply to that request notifies it of its removal.
     """
 
     def __init__(self, clock: Callable[[], float]) -> None:
@@ -441,12 +455,13 @@ class Departures:
     def update(
         self, cluster_info: ClusterInfo, before: Mapping[MemberId, Addresses], members: Collection[MemberId]
     ) -> list[MemberId]:
-        """Update the departures from the applied state, and return the members that have just departed.
+        """Record the members that have departed since the last call, and return them.
 
         Args:
-            cluster_info: the latest cluster info.
-            before: the previous members and their addresses.
-            members: the current members, according to either the cluster info or the log.
+            cluster_info: the replicated record of the cluster's current and departed members.
+            before: the members at the time of the last call, with their addresses.
+            members: the current members. A member is current if either `cluster_info` or the Raft membership
+                includes it.
         """
         now = self._clock()
         newly = [member for member in cluster_info.departed if member in before and member not in members]

@@ -22,8 +22,9 @@ log = logging.getLogger("failover")
 
 DIGESTS_KEPT = 8
 EARLY_INDEXES = frozenset((16, 64))
-"""Log indexes at which state digests are always compared, in addition to the periodic checks. They reveal early on
-if a state machine diverges from the start.
+"""The log indexes at which members compare their state hashes in addition to the periodic checks.
+
+These early checks quickly expose a state machine that is nondeterministic from its first commands on.
 """
 
 
@@ -88,7 +89,7 @@ class DivergenceCheck:
             loop.send(sender, DigestReport(report.index, ours))
 
     def clear(self) -> None:
-        """Forget all state digests, because this member has started a new branch of the cluster's history."""
+        """Forget all recorded state hashes. Call this when this member forks the cluster's history."""
         self._reported.clear()
         self._digests.clear()
 

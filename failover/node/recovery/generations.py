@@ -1,35 +1,37 @@
-"""Forced recovery after quorum loss, and reconciliation of the forks that it creates.
+"""Implements forced recovery after quorum loss, and resolves the forked histories that result.
 
-Raft cannot make progress without a quorum. `Member.continue_alone` overrides that by making one member the only
-voter. The missing members may have committed entries that this member lacks, and may even still be running, so the
-result is a fork of the history. Each branch is a generation, identified by a random id:
+Raft cannot make progress without a quorum. `Member.continue_alone` overrides that rule by making one member the
+only voter. The missing members may have committed entries that this member lacks, and may even still be running.
+The cluster's history therefore forks. Each branch is called a generation, and is identified by a random id:
 
     generation A   1 - 2 - 3 - 4 - 5        the members that were left behind
                            |
     generation B           +-- 4' - 5'      the member that continued alone
 
-Raft's guarantees hold within a generation, and Raft messages must never cross between generations. `begin`
-therefore appends the new membership, discards the queued messages and switches the network to the new id in one
-step under the engine's lock. It reports what is known to be lost, and refuses to lose committed entries without
-`accept_loss`.
+Raft's guarantees hold only within a generation, so Raft messages must never cross between generations. To ensure
+that, `begin` does three things atomically, under the engine's lock. It appends the new membership, discards the
+queued messages, and switches the network layer to the new id. `begin` also reports which data is known to be lost.
+It refuses to lose committed entries unless `accept_loss` is set.
 
-Members of different generations can still connect, but exchange only join messages and their lineage: the chain of
-ancestor generations, with the index of each fork and the last terms before it. Members of a new generation keep
-contacting the members that were left behind. Both sides compute the shared log prefix from the lineage and emit
-`GenerationMet`.
+Members of different generations can still connect, but they exchange only join messages and lineages. A lineage
+lists a generation's ancestors, with the log index of each fork and the last Raft terms before that fork. Members
+of a new generation keep contacting the members that were left behind. Both sides use the lineages to compute how
+far their logs match, and emit `GenerationMet`.
 
-Generations are never merged. Instead, a member abandons its own generation: it stores a rejoin plan and stops with
-`Superseded`. The next start saves its unshared commands to a file and joins the other generation with an empty log
-(`node.bootstrap.rejoin`). This is automatic only if all of the following hold, and otherwise the application
-decides with `Member.rejoin`:
+Generations are never merged. Instead, a member abandons its own generation and rejoins the cluster in the other
+one. It stores a plan for the move and stops with `Superseded`. On its next start, it saves the commands that the
+other generation lacks to a file, and joins with an empty log (`node.bootstrap.rejoin`).
+
+The application requests such a move with `Member.rejoin`. A member moves automatically only if all of the
+following hold:
 
 - `Settings.rejoins` is on.
 - The other generation descends from this member's generation, and has a host.
 - This member has lost its quorum.
 - This member knows of no commit and no new leader since the fork.
 
-A member may never return to a generation that it has belonged to. That generation still counts on its votes and
-log entries, which it has discarded.
+A member must never return to a generation that it has left. That generation still relies on the member's votes and
+log entries, but the member has discarded them.
 """
 
 from __future__ import annotations
@@ -80,8 +82,9 @@ class Loss:
     were committed.
     """
     accepted: LogIndex
-    """The highest commit index that any host has reported to this member. If `held` is higher, this field equals
-    `held`.
+    """The highest log index that a host has reported to this member as committed, but at least `held`.
+
+    If this value exceeds `held`, the entries in between are lost.
     """
     own_requests: int
     """The number of this member's own requests that a host confirmed as applied, but whose entries are missing
@@ -108,7 +111,10 @@ class _PeerGeneration:
     generation: Generation
     has_host: bool
     shared: Ancestor
-    """An upper bound on the log prefix that this member has in common with the peer."""
+    """The newest generation (branch of the history) that this member and the peer have in common.
+
+    Its `index` is the highest log index up to which their two logs can be identical.
+    """
 
 
 @ki_protected
@@ -132,8 +138,10 @@ class Generations:
         }
         """The generations (branches of the cluster's history) that this member has left."""
         self._begun: Generation | None = directory.started_generation
-        """The new generation (branch of the cluster's history) that this member has started, until the log entry
-        that starts it has been applied. It may have been started before a crash and restart.
+        """The generation (branch of the cluster's history) that this member is starting, or None.
+
+        The field is reset to None once the generation's first log entry has been applied. If the member crashes
+        before then, the field is restored from the log on the next start.
         """
         self._peer_generations: dict[MemberId, _PeerGeneration] = {}
         """The latest known generation (branch of the cluster's history) of each peer whose generation differs from
@@ -203,8 +211,9 @@ class Generations:
     async def announce_lineage(self) -> NoReturn:
         """Periodically contact members that are in other generations (branches of the cluster's history).
 
-        This member tries to connect to the members that it left behind, and sends its lineage, the list of its
-        generation's ancestors, to every connected member of another generation.
+        After `continue_alone`, this member keeps trying to connect to the members that stayed in the old
+        generation. Every connected member of another generation is sent a `Lineage` message, which lists the
+        ancestors of this member's generation.
         """
         while True:
             await trio.sleep(ANNOUNCE_INTERVAL_S)
@@ -224,17 +233,17 @@ class Generations:
     def is_relative(self, sender: MemberId) -> bool:
         """Return whether `sender` is a current or former member of this cluster.
 
-        If so, its generation (branch of the cluster's history) may be related to this member's.
+        Only such a member can be on another branch of this cluster's history.
         """
         cluster_info = self._replica.cluster_info
         former = cluster_info.former if cluster_info is not None else {}
         return sender in former or sender in self._directory.members
 
     def on_lineage(self, sender: MemberId, lineage: Lineage) -> None:
-        """Handle a `Lineage` message, which lists the ancestors of a peer's generation (branch of the history).
+        """Handle a `Lineage` message, in which a peer describes its branch of the cluster's history.
 
-        Emits `GenerationMet`. If this member can move to the peer's generation without losing anything, it does so
-        automatically.
+        Emits `GenerationMet` if the peer is on a different branch. If this member can move to that branch without
+        losing any data, it moves automatically.
         """
         own = self._engine.generation
         if not lineage.line or lineage.line[0].generation == own:
@@ -252,8 +261,8 @@ class Generations:
         came_from_ours = any(each.generation == own for each in lineage.line)
         view, core = self._engine.view, self._engine.with_core(Core.status)
         is_alone = view.leader is None and view.quorum_loss is not None
-        # Rejoin automatically only if this member has seen no new leader and no commit since the fork. Otherwise
-        # rejoining would discard history, which only the application may decide to do.
+        # A new leader or a commit since the fork means that this member's branch has history of its own. Rejoining
+        # would discard that history, and only the application may make that decision.
         had_no_other = core.last_term <= shared.terms[0].term if shared.terms else False
         is_behind = had_no_other and core.commit_index <= shared.index
         if self._context.settings.rejoins and came_from_ours and met.has_host and is_alone and is_behind:
@@ -262,7 +271,8 @@ class Generations:
     def rejoin(self, generation: Generation) -> None:
         """Prepare to move this member to `generation`, another branch of the cluster's history.
 
-        This method stores a plan that the next start executes, and then stops the member with `Superseded`.
+        This method stores a plan for the move, and then stops the member with `Superseded`. The move itself
+        happens the next time the storage is opened.
         """
         met = {member: each for member, each in self._peer_generations.items() if each.generation == generation}
         if not met:
@@ -291,9 +301,9 @@ class Generations:
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 
     def _own_ancestor(self) -> Ancestor:
-        """Return an `Ancestor` that describes the current generation (branch of the cluster's history).
+        """Describe this member's current branch of the cluster's history as an `Ancestor`.
 
-        The description extends to the last entry in the local log.
+        The result is what a new branch would record if it forked at the last entry of the local log.
         """
         ends = self._engine.with_core(lambda core, _: core.log.last_terms(TERMS_MAX))
         return Ancestor(self._engine.generation, ends[0][0], tuple(TermEnd(term, index) for index, term in ends))
@@ -321,8 +331,8 @@ def _key(caller: Caller) -> tuple[MemberId, int, int]:
 def common_ancestor(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor | None:
     """Return the newest generation (branch of the history) that is in both lists, or None if there is none.
 
-    The result's `index` is an upper bound on the log prefix that the two members share, and its `terms` come from
-    the peer's log.
+    `mine` lists this member's ancestors, and `theirs` lists a peer's. The result's `index` is the highest log
+    index up to which the two members' logs can be identical. The result's `terms` are copied from `theirs`.
     """
     own = {each.generation: each for each in mine}
     for each in theirs:

@@ -294,9 +294,10 @@ class Snapshots:
     # --- sending snapshots ---
 
     def send(self, member: MemberId, term: Term) -> None:
-        """Start sending the stored snapshot to `member`, on behalf of the leader of `term`.
+        """Start sending the stored snapshot to `member`.
 
-        The snapshot is read in the background, so that term may have ended by the time it is sent.
+        `term` is the Raft term in which this member, as leader, decided to send the snapshot. The snapshot is read
+        in the background, so the term may be over before the transfer begins.
         """
         log.debug("sending a snapshot to %s", short(member))
         self._nursery.start_soon(self._send, member, term)
@@ -332,8 +333,8 @@ class Snapshots:
             copy_more = partial(_copy_some, chunks, file, digest)
             while (size := await self._on_disk(copy_more)) == COPY_BATCH_SIZE:
                 pass
-            # Check that the stored snapshot is still the same one. If it was replaced just before the first read,
-            # the copy succeeds but contains the wrong snapshot.
+            # Check that the stored snapshot still matches `meta`. If a newer snapshot replaced it just before the
+            # first read, the newer snapshot was copied without any error.
             if size is not None and await self._on_disk(self._storage.snapshot_meta) == meta:
                 self._copy = _Copy(meta, FileSource(file, file.tell(), digest.digest()))
                 self._nursery.start_soon(self._forget, self._copy)
@@ -388,7 +389,11 @@ class Snapshots:
         self._loop.command(Core.on_snapshot_installed)
 
     def keep(self, meta: SnapshotMeta, received: object) -> None:
-        """Store a snapshot from the leader without restoring the state machine, keeping the later log entries."""
+        """Store a snapshot that the leader sent to a witness (a tie-breaking voter).
+
+        Unlike `install`, this method does not restore the state machine, and keeps the log entries that follow the
+        snapshot.
+        """
         self._received_count += 1
         self._nursery.start_soon(self._keep, meta, cast(IO[bytes], received))
 
@@ -445,9 +450,9 @@ class Snapshots:
 
 
 def _blocks(chunks: Iterator[bytes], clock: Callable[[], float]) -> Iterator[_Step | None]:
-    """Split a snapshot into write steps of `CHUNK_SIZE` bytes each.
+    """Yield one disk write job for each `CHUNK_SIZE` bytes of a snapshot.
 
-    Between the steps, this generator yields None whenever the caller should let the main loop run.
+    The generator also yields None from time to time, to signal that the caller should let the main loop run.
     """
     held, count, began = bytearray(), 0, clock()
     for chunk in chunks:

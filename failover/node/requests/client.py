@@ -66,8 +66,8 @@ class _Pending:
 class RequestClient:
     """Sends this member's requests to the host, and matches replies to requests.
 
-    `session` is a number that increases every time the member starts. It distinguishes new requests from those
-    sent before a restart.
+    The `session` argument is a number that increases every time the member starts. Every request carries this
+    number, so that the host can distinguish new requests from requests sent before a restart.
     """
 
     def __init__(self, context: NodeContext, session: int) -> None:
@@ -101,8 +101,8 @@ class RequestClient:
         pending: _Pending | None = None
         with trio.move_on_after(timeout_s):
             async with self._slots:
-                # Wait for old requests to finish, because the host can deduplicate only requests whose numbers are
-                # within WINDOW of this member's oldest unanswered request.
+                # Stay within WINDOW request numbers of this member's oldest unanswered request. The host cannot
+                # detect duplicates over a wider range, so wait for old requests to finish if necessary.
                 while self._next_number >= self._answered_below() + WINDOW:
                     await self._request_ended.wait()
                 if self._closed:
@@ -113,8 +113,8 @@ class RequestClient:
         # The request may have completed just as the timeout expired.
         if pending is not None and pending.done.is_set():
             return pending.outcome()
-        # System actions, such as membership changes, are safe to repeat, so their callers need not distinguish
-        # "not sent" from "outcome unknown".
+        # A system action, such as a membership change, always raises `OutcomeUnknown`, even if it was never sent.
+        # Such actions are safe to repeat, so the caller does not need to know the difference.
         if is_system or (pending is not None and pending.asked_term):
             raise OutcomeUnknown(
                 f"no response within {timeout_s:g} s; the request may have been applied, so check the state"
@@ -126,9 +126,10 @@ class RequestClient:
         raise NotHost(f"request not sent: there was no host within {timeout_s:g} s")
 
     async def act(self, action: SystemAction | OpenInviteFor) -> bytes:
-        """Ask the host to apply a system action, such as a membership change, and return the reply.
+        """Ask the host to perform a system action, and return the reply.
 
-        The action is applied at most once.
+        A system action is a request that the library handles itself, such as a membership change. The action is
+        applied at most once.
 
         Raises:
             OutcomeUnknown: there was no answer within `Settings.request_timeout_s`.
@@ -155,7 +156,8 @@ class RequestClient:
             return
         self._host, self._term = host, term
         for pending in list(self._pending.values()):
-            # Skip finished requests. If the old host has just refused a request, the new host must not apply it.
+            # Do not resend a request that is already finished. The old host may have just refused it, and a
+            # refused request must never be applied.
             if not pending.done.is_set():
                 self._ask(pending)
 
@@ -197,9 +199,9 @@ class RequestClient:
             self._resolve(pending, reply)
 
     def unseen(self, is_new: Callable[[Caller], bool]) -> int:
-        """Count the requests that a host reported as applied, but that are missing on this member.
+        """Count this member's requests that a host reported as applied, but that this member's log lacks.
 
-        `is_new` returns True for a request that this member has no record of.
+        `is_new` is a callback that returns True if a request is in neither this member's state nor its log.
         """
         return sum(is_new(Caller(self._me, self._session, number, 0)) for number in self._confirmed)
 

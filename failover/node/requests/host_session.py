@@ -110,13 +110,13 @@ class Request:
             raise UsageError("this request has already been proposed or refused")
 
     def answered(self) -> None:
-        """Mark the request as proposed or refused."""
+        """Record that the server function has dealt with this request, by proposing or refusing it."""
         self.is_answered = True
 
 
 @ki_protected
 class HostSession:
-    """Holds the lease and the pending requests from when this member becomes the host until it stops.
+    """Holds the host's lease and pending requests. A session lasts until this member stops being the host.
 
     `is_running`, `check` and `time_us` may be called from any thread.
     """
@@ -135,8 +135,10 @@ class HostSession:
         self.progressed = trio.lowlevel.ParkingLot()
         """Tasks wait here to be woken after each batch of log entries is applied."""
         self.commits: dict[LogIndex, Callable[[bytes | None], None]] = {}
-        """Callbacks that receive the reply when a log entry is applied, by log index. They receive None instead if
-        this member stops being the host first.
+        """Maps a log index to the callback that is waiting for that entry's reply.
+
+        The callback is called with the reply when the entry is applied. If this member stops being the host first,
+        the callback is called with None.
         """
         self.taken_at = self._began_at
         """When the server function last took a request from the queue, or when the queue was last empty. It is
@@ -191,7 +193,10 @@ class HostSession:
             self.commits.popitem()[1](None)
 
     def time_us(self, now: float) -> int:
-        """Return the cluster time in microseconds. It continues from the previous host's last log entry."""
+        """Return the time on the cluster's shared clock, in microseconds.
+
+        Each new host resumes the clock from the time recorded in the previous host's last log entry.
+        """
         time_us = 0 if self._is_over else self._began_us + int((now - self._began_at) * 1_000_000)
         return max(time_us, self._replica.time_us)
 
@@ -253,8 +258,8 @@ class HostSession:
             return None
         if mark is not None:
             if (sender, mark.key) in self._pending_keys:
-                # Another request with the same idempotency key is pending. Drop this one, or else one of the two
-                # could be applied while the other is refused.
+                # Drop this request, because another request with the same idempotency key is pending. If both were
+                # accepted, the server function could propose one and refuse the other.
                 return None
             self._pending_keys.add((sender, mark.key))
         self._pending[_id(caller)] = mark
@@ -270,8 +275,9 @@ class HostSession:
     def _is_awaited(self, sender: MemberId, ask: Ask | KeyedAsk) -> bool:
         """Return whether the sender is still waiting for a reply to this request.
 
-        If not, the request must be ignored: the sender may already have received a refusal that this host has
-        since forgotten.
+        A request that is no longer awaited must be ignored, because it may be a late duplicate of a refused
+        request. The host forgets a refusal once the sender has received it, and could otherwise apply the
+        duplicate.
         """
         oldest = self._oldest_awaited.get(sender, (0, 0))
         if (ask.session, ask.number) < oldest:
@@ -284,10 +290,10 @@ class HostSession:
         return True
 
     def _decision(self, caller: Caller, idempotency_key: IdempotencyKey | None) -> tuple[Verdict, bytes] | None:
-        """Return the answer to a request that needs no new decision, or None if the request is new.
+        """Return the answer to a request if the host can give it without asking the server function.
 
-        A request needs no new decision if it was already applied or refused, or if it is too old to be
-        deduplicated.
+        The host can do so if the request was already applied or refused, or if it is too old to be checked for
+        duplicates. Returns None for a new request.
         """
         requests, keys = self._replica.client_sessions, self._replica.idempotency_table
         if (reply := requests.reply(caller)) is not None:
@@ -324,10 +330,11 @@ class HostSession:
         return next(later, None)
 
     def _make_room(self) -> bool:
-        """Return whether there is room for another pending request, dropping abandoned requests if necessary.
+        """Return whether there is room for another pending request.
 
-        Requests with an idempotency key are never dropped, because the sender may repeat such a request and must
-        not get a different answer.
+        If the limit has been reached, this method first drops the requests whose senders have stopped waiting. A
+        request with an idempotency key is never dropped. Its sender may send it again later, and must then get the
+        outcome of the original request.
         """
         if len(self._pending) >= PENDING_MAX:
             self._pending = {
@@ -341,9 +348,9 @@ class HostSession:
     # --- answers ---
 
     def answer(self, caller: Caller, reply: bytes | None, verdict: Verdict = Verdict.APPLIED) -> None:
-        """Finish a pending request, and send the reply to its sender.
+        """Remove a request from the pending requests, and send `reply` to the member that made the request.
 
-        If `reply` is None, nothing is sent, so the sender will retry.
+        If `reply` is None, nothing is sent, and that member will retransmit the request.
         """
         mark = self._pending.pop(_id(caller), None)
         if mark is not None:

@@ -38,8 +38,10 @@ class ReadBarriers:
         self._reads: dict[int, _Read] = {}
         self._last_number = 0
         self._asked_core: dict[int, Callable[[LogIndex], None]] = {}
-        """Callbacks for pending reads, keyed by the number that `Core.read` returned. The dictionary cannot grow
-        without bound, because the Raft core limits the number of pending reads and eventually completes each one.
+        """The callback of each pending read, keyed by the number that `Core.read` returned.
+
+        This dictionary needs no size limit of its own. The Raft core limits the number of pending reads, and
+        eventually completes every read.
         """
 
     async def barrier(self) -> None:

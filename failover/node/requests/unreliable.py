@@ -1,15 +1,20 @@
 """Sends and receives unreliable messages: data that needs no commit, such as positions at 60 Hz.
 
-These messages are fenced by epoch, which identifies one member's period as host. A member's current epoch
-corresponds to the newest Raft term in which it has seen a leader, and never decreases. Every message carries the
-sender's epoch, and is delivered only if that equals the receiver's epoch. Once a member knows of a new host, no
-message from the old epoch reaches its application, however long the message was delayed. Queued messages are also
-discarded when the epoch changes. Messages from the server function carry a flag, which is accepted only from the
-leader of that term.
+Every message carries its sender's epoch. An epoch identifies one member's period as host. Each member derives its
+current epoch from the newest Raft term in which it has seen a leader, so the epoch never decreases.
 
-A message can be lost in the network. It can also be dropped by the rate limit (`net/peer/unreliable_rate.py`),
-because of an epoch mismatch, or because the receive queue is full, in which case the oldest message is dropped.
-Every local drop is counted.
+A message is delivered only if the sender and the receiver are in the same epoch. Queued messages are discarded
+when the epoch changes. Once a member knows of a new host, no message from the old epoch reaches its application,
+however long the message was delayed.
+
+Messages from the server function are marked as coming from the host. A receiver accepts such a message only from
+the leader of its current epoch.
+
+A message can be lost in the network. A member also drops, and counts, a message in these cases:
+
+- The message exceeds the rate limit (`net/peer/unreliable_rate.py`).
+- The message belongs to a different epoch.
+- The receive queue is full, and the message is the oldest in the queue.
 """
 
 from __future__ import annotations
@@ -102,7 +107,10 @@ class ReceiveQueue:
 
 
 class UnreliableMessages:
-    """Sends and receives one member's unreliable messages, dropping those sent under a different host."""
+    """Sends and receives one member's unreliable messages.
+
+    A message is dropped if its sender and its receiver disagree about the current host or its Raft term.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._me = context.me
@@ -112,7 +120,7 @@ class UnreliableMessages:
         self._lifecycle = context.lifecycle
         self._counters = context.loop.engine.counters
         self.hosting: Epoch | None = None
-        """The epoch that identifies this member's current period as host, or None if it is not the host."""
+        """While this member is the host, the id of its period as host (its epoch). Otherwise None."""
         self._term = Term(0)
         self._leader: MemberId | None = None
         """The most recent leader that this member has seen. That leader may have failed since."""
@@ -123,12 +131,18 @@ class UnreliableMessages:
 
     @property
     def epoch(self) -> Epoch | None:
-        """The epoch (period as host) of the latest leader that this member has seen, or None."""
+        """The epoch of the latest host that this member knows of, or None if it knows of none yet.
+
+        An epoch identifies one member's period as host.
+        """
         cluster_info = self._replica.cluster_info
         return Epoch(cluster_info.generation, self._term) if cluster_info is not None and self._term else None
 
     def set_leader(self, leader: MemberId | None, term: Term) -> None:
-        """Record a leader with a newer term, and discard the messages that were queued under the old leader."""
+        """Record a new leader, and discard all queued messages, which date from before the change.
+
+        Does nothing if `leader` is None, or if `term` is not newer than the previous leader's term.
+        """
         if leader is None or term <= self._term:
             return
         self._leader, self._term = leader, term

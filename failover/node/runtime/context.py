@@ -70,15 +70,20 @@ class ExitNoticeSwitch:
     def __init__(self) -> None:
         self.is_on = True
         self.watchdog: trio.Process | None = None
-        """The watchdog process, which notifies the other members if this member crashes. To avoid a race with
-        `turn_off`, first set this field, then check `is_on`, and only then publish the hash that makes the
-        watchdog's notice valid.
+        """The watchdog process, which notifies the other members if this member crashes.
+
+        Another thread may call `turn_off` at any time. Code that starts a watchdog must therefore keep this order:
+
+        1. Set this field.
+        2. Check that `is_on` is still true.
+        3. Publish the hash that lets the other members verify the watchdog's crash report.
         """
 
     def turn_off(self) -> None:
         """Kill the watchdog process, so that it can no longer report this member's exit.
 
-        A valid report needs a secret that only the watchdog knows, so none can be sent after this method returns.
+        Peers accept an exit report only if it contains a secret that the watchdog alone knows. After this method
+        returns, no process can send a valid report.
         """
         self.is_on = False
         if (watchdog := self.watchdog) is not None:

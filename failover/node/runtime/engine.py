@@ -53,8 +53,9 @@ CALLS_MAX = 4096
 dropped.
 """
 DEPRIORITIZED_S = 0.5
-"""A member whose application blocks the main loop lets all other voters campaign first. It keeps doing so for this
-many seconds after the loop was last blocked.
+"""How long a member has the lowest election priority after its main loop was last blocked, in seconds.
+
+During this time, the member lets all other voters campaign first.
 """
 _CORE_KINDS = frozenset(CORE_KINDS.values())
 _INITIATION = bytes([TYPE_INITIATION])
@@ -90,8 +91,10 @@ class Engine:
         self._core, self._peers, self._transport, self._clock = core, peers, transport, clock
         self.writer: Writer
         self.listener: Listener
-        """The writer and the listener depend on the engine, so they are set after construction and before the
-        first step.
+        """The receiver of the engine's output.
+
+        `writer` and `listener` both need a reference to the engine, so they cannot be constructor arguments. Set
+        both before the first call to `step`.
         """
         self.calls: deque[Callable[[], None]] = deque()
         """The queue of calls for the main loop to run. Other threads may append to it, but only the main loop
@@ -114,8 +117,10 @@ class Engine:
         self._written = self._stored = 0
         self._is_writing = False
         self._awaiting_write: deque[tuple[int, Messages]] = deque(maxlen=AWAITING_WRITE_MAX)
-        """Outgoing messages that must wait for a disk write, each batch with the number of that write. If the disk
-        hangs and this queue fills up, the oldest messages are dropped.
+        """Outgoing messages that must not be sent until a disk write has finished.
+
+        Each item holds the sequence number of a write and the messages that wait for that write. If the disk hangs
+        and this queue fills up, the oldest messages are dropped.
         """
         self._stepped_at = clock()
         self._busy_since: float | None = None
@@ -173,7 +178,7 @@ class Engine:
         with self._lock:
             entry = self._core.propose(command, now)
             if entry is None:
-                self._publish(now)  # publish the core's status, since the lease may just have expired
+                self._publish(now)  # the lease may just have expired, so update the status that other threads read
                 return None, False
             return entry.index, entry.index == self._core.commit_index + 1
 
@@ -185,7 +190,8 @@ class Engine:
     def on_stored(self, number: int) -> bool:
         """Record that the writes up to `number` are durable, and return whether the main loop has work to do."""
         with self._lock:
-            # A synchronous writer is calling back from inside `_write`, which handles the rest itself.
+            # A synchronous writer calls this method while `_write` is still running. In that case only record the
+            # number, because `_write` releases the waiting messages itself.
             if self._is_writing:
                 self._stored = number
             elif number > self._stored and not self.is_stopped:
@@ -199,8 +205,8 @@ class Engine:
     def discard_messages(self) -> None:
         """Drop all messages that are waiting for the disk or the main loop.
 
-        This is called when the member starts a new generation (branch of the cluster's history), which messages
-        from the old generation must not reach.
+        Call this when the member starts a new generation (branch of the cluster's history). Messages from the old
+        generation must not be handled in the new one.
         """
         with self._lock:
             self._awaiting_write.clear()
@@ -248,8 +254,8 @@ class Engine:
                 return False
             self._busy_since = busy_since
             self._core.set_application_busy(True, now)
-            # Lower this member's election priority only from the second consecutive blocked step on, because one
-            # late step does not show that the application is slow.
+            # Finding the main loop blocked once does not show that the application is slow. Lower this member's
+            # election priority only if the loop was also blocked at the previous step.
             if now > busy_since and self._core.leader != self._core.me:
                 self._core.deprioritize(now + DEPRIORITIZED_S)
             self.on_stored(stored)
@@ -293,8 +299,8 @@ class Engine:
             if is_due:
                 self._core.tick(now)
             self._flush(now)
-        # There is nothing for the Raft core to do. At most, chunk acknowledgments or unreliable messages have
-        # arrived.
+        # The Raft core has nothing to do in this step. Any datagrams that arrived were only unreliable messages or
+        # acknowledgments of snapshot chunks, which do not concern the core.
         else:
             self.deadline = min(self._core_deadline, peers.deadline)
         if self._handshakes:
@@ -333,8 +339,8 @@ class Engine:
                 self._flush(now, received)
         for member, arrived in _drain(peers.snapshots_done):
             core.on_snapshot_sent(member, now, arrived=arrived)
-        # Handle crash reports (exit notices) after the Raft messages, because a message may carry the hash that is
-        # needed to verify a report.
+        # Handle reports of a host's crash only after the Raft messages. A report is verified against a hash, and
+        # that hash may have just arrived in one of the Raft messages.
         for secret in _drain(peers.exit_notices):
             if not core.receive_exit_notice(secret, now):
                 self.counters["exit: not from the current host"] += 1
