@@ -260,7 +260,10 @@ class MembershipChanges:
         if not is_usable(action.info.member):
             self._session.refuse(caller, "the member id is not a usable public key")
         elif action.info.member in cluster_info.departed:
-            self._session.refuse(caller, "this member has been permanently removed; join with a new storage")
+            self._session.refuse(
+                caller,
+                "this member has been permanently removed; join with a new storage file to become a new member",
+            )
         elif action.info.member in cluster_info.members:
             self._session.answer(caller, ADMITTED)
         elif isinstance(action, AdmitWitness) and self._has_other_witness(action.info.member):

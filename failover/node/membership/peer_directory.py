@@ -334,9 +334,9 @@ class PeerDirectory:
         """
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
-                "no other member has responded since startup; if they are running, this member's secrets "
-                "may be outdated, which happens when more than %d members leave while it is offline; in "
-                "that case, open its storage with a new ticket",
+                "no other member has responded since startup; if the other members are running, open this "
+                "storage with a new ticket; a member needs one if more than %d members left the cluster "
+                "while it was offline",
                 SECRETS_MAX - 1,
             )
 

@@ -80,9 +80,9 @@ class DivergenceCheck:
         if not self._has_warned:
             self._has_warned = True
             log.warning(
-                "the states of two members differ at entry %d: `apply` is not deterministic, or the "
-                "object returned by `view` was modified; use `failover.testing.Checked` to find the "
-                "command",
+                "the states of two members differ at entry %d; either `apply` is not deterministic, or "
+                "the application modified the object that `view` returned; use `failover.testing.Checked` "
+                "to find the command that causes the difference",
                 index,
             )
         if sender == loop.engine.view.leader:

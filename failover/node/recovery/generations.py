@@ -283,8 +283,8 @@ class Generations:
         lineage = tuple(each.generation for each in self._lineage())
         if generation in {*lineage, *self._past_generations}:
             raise Refused(
-                "this member has already belonged to that generation, and cannot return to it with a "
-                "different log; join it with a new storage and a ticket"
+                "this member has already belonged to that generation, and a member cannot return to a "
+                "generation that it has left; join as a new member, with a ticket and a new storage file"
             )
         self._is_leaving = True
         contacts = tuple(map(self._directory.info, met))[:REJOIN_CONTACTS_MAX]

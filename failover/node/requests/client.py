@@ -121,7 +121,7 @@ class RequestClient:
             )
         if pending is None and self._host is not None:
             raise NotHost(
-                f"request not sent: the limit on concurrent requests was reached for the whole {timeout_s:g} s"
+                f"request not sent: this member still had too many other requests pending after {timeout_s:g} s"
             )
         raise NotHost(f"request not sent: there was no host within {timeout_s:g} s")
 
