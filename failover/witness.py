@@ -56,11 +56,11 @@ class Witness:
         return self._member.status()
 
     def events(self) -> AsyncIterator[Event]:
-        """Return an async iterator over the witness's events. It ends after `Stopped`.
+        """Return an async iterator over the witness's events. The last event is `Stopped`.
 
-        Only one task may read events. It can leave the `async for` loop and resume it later. A witness never gets
-        `BecomeHost` or `StateDiverged`. A `MemberLeft` event with the witness's own id means that its membership
-        has ended and its storage file is no longer needed.
+        Only one task may read events. That task can leave the `async for` loop and continue reading later. A
+        witness never receives `BecomeHost` or `StateDiverged`. A `MemberLeft` event with the witness's own id
+        means that the witness is no longer a member, and its storage file can be deleted.
         """
         return self._member.events()
 
@@ -71,11 +71,12 @@ class Witness:
     async def leave(self) -> None:
         """Permanently leave the cluster. The storage file can then be deleted.
 
-        This returns once the other members no longer need the witness, not even to recover if they crash
-        immediately afterward. If they stop responding, it returns after `Settings.request_timeout_s`.
+        This call waits until the other members no longer need the witness. They can then recover without the
+        witness even if they crash immediately afterward. If the other members stop responding, the call returns
+        after `Settings.request_timeout_s`.
 
         Raises:
-            OutcomeUnknown: No host responded in time. The departure may still take effect.
+            OutcomeUnknown: No host responded in time. The request to leave may still take effect.
         """
         await self._member.leave()
 
@@ -95,25 +96,26 @@ async def open_witness(
     wake: Callable[[], None] | None = None,
     surroundings: Surroundings | None = None,
 ) -> AsyncIterator[Witness]:
-    """Open a witness, as an async context manager. It resumes from its storage, or else joins with `ticket`.
+    """Open a witness, a member that votes but does not run the game. Use it with `async with`.
 
-    With a witness, a game of two players survives one crash, and a game of four survives two. The witness needs
-    none of the game's code, so it works with any game that uses this library. A cluster admits at most one
-    witness. While the witness's vote would not help the cluster survive more crashes, the witness stores the log
-    without voting.
+    If the storage already belongs to a witness, that witness resumes. Otherwise a new witness joins with `ticket`.
+
+    With a witness, a game of two players survives one crash, and a game of four players survives two crashes. The
+    witness needs none of the game's code, so it works with any game that uses this library. A cluster admits at
+    most one witness. The witness votes only when its vote lets the cluster survive more crashes. At other times,
+    it only stores the log.
 
     Args:
         storage: The path of the storage file, or a `Storage`. It must not be a player's storage, because a member
             cannot switch between being a player and being a witness.
         ticket: Any ticket from `invite()` or code from `short_code()`, for joining. The application can recognize
-            a witness by `MemberJoined.is_witness`, or before admission by `JoinRequested.is_witness` if
-            `Settings.confirm_identity` is on.
-        settings: As for `open_member`. The players' messages include the timeouts that they use, so the default
-            settings work with any cluster. Still, if you know that the players use other settings, use the same
-            ones.
+            a witness by `MemberJoined.is_witness`. If `Settings.confirm_identity` is on, it can also check
+            `JoinRequested.is_witness` before admitting the witness.
+        settings: As for `open_member`. The defaults work with any cluster, because the players include their
+            timeouts in their messages. Still, prefer the players' settings if you know them.
 
     Raises:
-        NotAdmitted: The cluster refused the witness, possibly because it already has one.
+        NotAdmitted: The cluster refused the witness, possibly because the cluster already has a witness.
         UsageError: The storage belongs to a player.
 
     The other arguments and exceptions are those of `open_member`.
@@ -144,8 +146,8 @@ async def _serve(host: Host) -> None:
 
 
 def _unknown_fitness() -> int:
-    """Return 0, which means that this computer's suitability as host is unknown.
+    """Return 0, the fitness score that means "unknown".
 
-    A witness never becomes the host, so the library does not need to measure how suitable its computer is.
+    Fitness measures how suitable a computer is as the host. A witness never hosts, so it skips the measurement.
     """
     return 0

@@ -1,32 +1,33 @@
 """Durable storage for one member, in a SQLite file or in memory.
 
-What is stored:
+The storage holds:
 
 - The identity: the member's key pair and its cluster id.
-- The incarnation number, which increases on every start.
-- Raft's hard state: the term, the vote, and the upper bound on the member's promises.
+- The incarnation number, a counter that increases every time the member starts.
+- Raft's hard state: the term and the vote. It also includes how long the member must wait after a restart before
+  it votes, because it may have promised a leader not to vote for another member.
 - The log entries and the latest snapshot. Together they cover the whole log without a gap (see `log_range`).
 - Notes: small metadata records for higher layers, such as peer addresses.
 
 The application's state is stored only as a snapshot. A restarted member restores the snapshot and applies the
 later entries again.
 
-What is durable when. Raft is safe only if a member never forgets a vote or an entry that it has acknowledged.
-Every call that changes the storage is therefore atomic and is synced to disk before it returns, and the member
-acknowledges only after that. Snapshot chunks are the exception: a snapshot is too large for one transaction, so
-its chunks are written separately and count for nothing until `SnapshotWriter.finish` switches to them atomically.
-The log may be compacted only up to a finished snapshot.
+Raft is safe only if a member never forgets a vote or an entry that it has acknowledged. Every call that changes
+the storage is therefore atomic and syncs to disk before it returns. The member sends its acknowledgment only after
+the call has returned. Snapshots are the exception, because they are too large for one transaction. Their chunks
+are written separately, and the new snapshot takes effect atomically in `SnapshotWriter.finish`. The log may be
+compacted only up to a finished snapshot.
 
-Crash recovery. After a crash or power failure, the file reflects every call that returned, and either all or none
-of the call that was in progress. SQLite recovers its write-ahead log when the file is opened. An unfinished
-snapshot leaves unreferenced chunks, which `load` deletes; the previous snapshot is still in effect. Compacted
-entries that were not deleted yet are ignored, and later writes delete them. A new file is built under a temporary
-name, so it never appears half initialized.
+After a crash or power failure, the file reflects every call that returned. A call that was in progress has taken
+effect either completely or not at all. SQLite recovers its write-ahead log when the file is opened. If a snapshot
+was unfinished, `load` deletes its chunks and the previous snapshot stays in effect. Compacted entries that are
+still in the file are ignored, and later writes delete them. A new file is built under a temporary name, so it
+never appears half initialized.
 
-Damage and copies. Every row has a checksum. A damaged file raises `StorageCorrupt` and is never repaired, because
-dropping the damaged part could drop an acknowledged vote or entry. For the same reason, a copy or an old backup
-must not run (`StorageCopied`), and a lock keeps two processes from sharing a file (`StorageInUse`). These
-guarantees assume that the disk honors sync requests.
+Every row has a checksum. A damaged file raises `StorageCorrupt` and is never repaired, because dropping the
+damaged part could drop an acknowledged vote or entry. A copy or an old backup can also lack such a vote or entry,
+so a member must not start from one (`StorageCopied`). A lock keeps two processes from sharing a file
+(`StorageInUse`). These guarantees assume that the disk honors sync requests.
 
     contract.py         the `Storage` protocol and its guarantees
     sqlite.py           the SQLite implementation

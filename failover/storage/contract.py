@@ -37,16 +37,21 @@ class SnapshotWriter(Protocol):
     """Writes a snapshot chunk by chunk. Other `Storage` calls may be made between chunks."""
 
     def add(self, chunk: bytes) -> None:
-        """Append bytes to the snapshot. `read_snapshot` may return them with different chunk boundaries.
+        """Append a chunk of data to the snapshot.
+
+        Chunk boundaries are not preserved: `read_snapshot` can split the data differently.
 
         Raises:
-            StorageFailed: The snapshot was abandoned or superseded, or the disk write failed. After a failed
-                write, a chunk of at most 256 KiB may be added again.
+            StorageFailed: The disk write failed, or the snapshot was abandoned or replaced by a newer one. After a
+                failed disk write, you can retry the call if the chunk is at most 256 KiB.
         """
         ...
 
     def finish(self, meta: SnapshotMeta, *, replaces_log: bool) -> None:
-        """Atomically and durably replace the stored snapshot with this one. See `Storage.save_snapshot`."""
+        """Make the written chunks the stored snapshot, atomically and durably.
+
+        The arguments are the same as for `Storage.save_snapshot`.
+        """
         ...
 
     def abandon(self) -> None:
@@ -57,17 +62,17 @@ class SnapshotWriter(Protocol):
 class Storage(Protocol):
     """One member's durable storage: its identity, Raft state, log and latest snapshot.
 
-    Every method that changes the storage is atomic and durable: once it returns, the change survives a crash, and
-    a crash before that leaves either all of the change or none of it. Calls come from one thread at a time, but
-    not always from the same thread.
+    Every method that changes the storage is atomic and durable. Once the method returns, the change survives a
+    crash. After a crash during the call, the change is either complete or absent. Calls come from one thread at a
+    time, but not always from the same thread.
 
     Any method may raise `StorageCorrupt` if it finds damage, or `StorageFailed` if a disk operation fails. A
-    failed call stores nothing, leaves earlier writes intact, and may be retried. A call that violates the
-    invariants in `log_range.py` is a bug in the caller; it fails an assertion and writes nothing.
+    failed call stores nothing, leaves earlier writes intact, and can be retried. A call that violates the
+    invariants in `log_range.py` is a bug in the caller. Such a call fails an assertion and writes nothing.
     """
 
     def identity(self) -> Identity | None:
-        """Return the identity that was stored by the `found` method, or None if the storage is new."""
+        """Return the member's stored identity, or None if the storage has not been initialized."""
         ...
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
@@ -97,24 +102,27 @@ class Storage(Protocol):
         ...
 
     def snapshot_writer(self) -> SnapshotWriter:
-        """Start writing a snapshot in chunks, so that log writes can continue between them.
+        """Start a new snapshot, and return a writer that stores it one chunk at a time.
 
-        Starting a snapshot abandons any unfinished one. A crash before `finish` leaves the previous snapshot
-        intact.
+        The caller can write log entries between two chunks. Starting a snapshot abandons any unfinished snapshot.
+        A crash before `SnapshotWriter.finish` leaves the previous snapshot intact.
         """
         ...
 
     def save_snapshot(self, meta: SnapshotMeta, chunks: Iterable[bytes], *, replaces_log: bool) -> None:
         """Atomically replace the stored snapshot. The change is durable when this returns.
 
+        A snapshot from another member also replaces the log, in the same transaction. If the log contains the
+        snapshot's last entry (same index and term), only the entries after that entry are kept. Otherwise the
+        whole log is deleted.
+
+        This member's own snapshot leaves the log unchanged; `Write.compact_to` shortens the log later. If a newer
+        snapshot has been stored in the meantime, the member's own snapshot is ignored.
+
         Args:
             meta: The snapshot's log position and membership.
             chunks: The snapshot's data. It is consumed one chunk at a time, so it need not fit in memory.
-            replaces_log: Pass True for a snapshot received from another member. The same transaction then deletes
-                the whole log, unless the log contains the snapshot's last entry (same index and term); in that
-                case, the entries after that one are kept. Pass False for this member's own snapshot. The log is
-                then left unchanged until `Write.compact_to` shortens it, and the snapshot is ignored if a newer
-                one has been stored in the meantime.
+            replaces_log: True for a snapshot from another member, False for this member's own snapshot.
         """
         ...
 
@@ -139,10 +147,12 @@ class Storage(Protocol):
         ...
 
     def begin_anew(self, hard_state: HardState, notes: Mapping[str, bytes | None]) -> None:
-        """Reset the storage: atomically and durably delete the log and the snapshot, but keep the identity.
+        """Delete the log and the snapshot, but keep the member's identity.
+
+        The change is atomic, and is durable when this returns.
 
         Args:
-            hard_state: Replaces the stored hard state.
+            hard_state: The new Raft hard state, which replaces the stored one.
             notes: Metadata values to set in the same transaction. A value of None deletes its key.
         """
         ...

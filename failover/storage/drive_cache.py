@@ -1,8 +1,9 @@
-"""Flushes the drive's write cache on macOS, where a power failure could otherwise undo a synced commit.
+"""Flushes the drive's write cache on macOS, so that a power failure cannot undo a commit.
 
-`PRAGMA fullfsync` should do this, but in Apple's build of SQLite it only orders the writes (F_BARRIERFSYNC instead
-of F_FULLFSYNC: https://bonsaidb.io/blog/acid-on-apple/). That is not enough, because a vote must be on disk before
-it is sent. Python from python.org bundles its own SQLite, in which the pragma works as documented.
+`PRAGMA fullfsync` is documented to flush the cache. In Apple's build of SQLite, however, the pragma only keeps
+writes in order: it uses F_BARRIERFSYNC instead of F_FULLFSYNC (https://bonsaidb.io/blog/acid-on-apple/). Ordering
+is not enough for Raft, because a vote must be on disk before it is sent. Python from python.org bundles its own
+SQLite, in which the pragma works as documented.
 """
 
 from __future__ import annotations
@@ -26,11 +27,13 @@ def is_apple_build(connection: sqlite3.Connection) -> bool:
 
 
 def flush_after_commit(connection: sqlite3.Connection, descriptor: int) -> None:
-    """Flush the drive's write cache, unless `PRAGMA synchronous` is below FULL, which means syncs are deferred.
+    """Flush the drive's write cache after a commit.
+
+    Does nothing if `PRAGMA synchronous` is below FULL, because the commit then need not be durable yet.
 
     Args:
         connection: The connection that has just committed.
-        descriptor: Any open file on the same drive as the database.
+        descriptor: The descriptor of any open file on the same drive as the database.
     """
     (level,) = connection.execute("PRAGMA synchronous").fetchone()
     if sys.platform != "win32" and level > _SYNC_NORMAL:

@@ -1,10 +1,13 @@
-"""Detects copied storage files by recording the file's computer, file system and inode inside the file.
+"""Detects whether a storage file is a copy of another one.
 
-A file is rejected only if it is certainly a copy: it is on the same computer and file system as recorded, but has
-a different inode. Moving a file within a file system keeps its inode. On another computer, on another file system,
-or on a file system without stable inodes, a move cannot be distinguished from a copy. The member is then allowed
-to start. If the file is a copy, the other members detect that from the member's start counter (its incarnation
-number), which they compare with the values that they have seen before.
+Each storage file records its own location: the computer, the file system and the inode number. A file is rejected
+only if it is certainly a copy, which means that the computer and file system are unchanged but the inode differs.
+Moving a file within a file system keeps its inode.
+
+A moved file cannot be distinguished from a copy if it is on another computer or file system, or if the file system
+has no stable inodes. In those cases the member is allowed to start, and detecting a copy is left to the other
+members. They compare the member's start counter (its incarnation number) with the values that they have seen
+before.
 """
 
 from __future__ import annotations

@@ -39,8 +39,8 @@ class FileLock:
             try:
                 if not _lock(descriptor):
                     raise StorageInUse(f"{path} is open in another process; close it there, or use another file")
-                # Check that the locked file is still at its path. If not, the previous holder has just deleted it,
-                # so retry.
+                # The previous holder deletes the lock file when it releases the lock. If that happened after we
+                # opened the file, we have locked a deleted file and must retry.
                 if _is_at(descriptor, self._path):
                     self._descriptor = descriptor
                     inherited_files.close_on_fork(descriptor)

@@ -38,14 +38,18 @@ class Inspection:
     entries_size: int
     """The total size of the commands in the stored log entries, in bytes."""
     membership: Membership | None
-    """The latest Raft membership in the stored log or snapshot. It may not be committed yet."""
+    """The latest Raft membership in the stored log or snapshot. It might still be uncommitted."""
     file_size: int
     """The size on disk in bytes, including the write-ahead log."""
     place: str
-    """How the file's current location compares with the location at which it was last opened.
+    """Whether the file has been moved or copied since a member last opened it.
 
-    The value is "here" (unchanged), "copied" (a copy of another file on this computer), "elsewhere" (moved or
-    copied from another computer or file system), or "unknown".
+    The value is one of:
+
+    - "here": the file is still in the same location.
+    - "copied": the file is a copy of another file on this computer.
+    - "elsewhere": the file was moved or copied from another computer or file system.
+    - "unknown": the locations could not be compared.
     """
     notes: dict[str, bytes] = field(repr=False)
     """The metadata records by key. Some contain secrets and must not be displayed."""

@@ -1,10 +1,13 @@
-"""The range of log entries that is stored, and the invariants that every `Storage` enforces on it.
+"""The index range of the stored log, and the invariants that every `Storage` enforces on it.
+
+`first` and `last` are the indexes of the first and last stored entries. `snapshot_index` is the last index that
+the snapshot covers.
 
     0 <= snapshot_index <= last            the snapshot never extends past the end of the log
     1 <= first <= snapshot_index + 1       the snapshot covers every entry that is missing from the log
-    first <= last + 1                      with equality when no entry is stored
+    first <= last + 1                      the two sides are equal when no entry is stored
 
-A violation is a bug in the caller, so it fails an assertion before anything is written.
+A call that would break an invariant is a bug in the caller, and fails an assertion before anything is written.
 """
 
 from __future__ import annotations
@@ -50,7 +53,8 @@ class LogRange:
         Args:
             meta: The snapshot's log position.
             replaces_log: True if the snapshot came from another member; see `Storage.save_snapshot`.
-            log_matches: Whether the new snapshot's last entry is in the log or ends the previous snapshot.
+            log_matches: True if the storage already has the new snapshot's last entry, either in the log or as the
+                last entry of the previous snapshot.
         """
         assert meta.last_index >= self.snapshot_index, "a snapshot must not be older than the stored one"
         if not replaces_log:

@@ -28,16 +28,16 @@ _PRIVATE_KEY_SIZE = 32
 
 
 INDEX_FACTOR = 2654435761
-"""The factor by which a log entry's index is multiplied to seed the entry's checksum.
+"""The multiplier that mixes a log entry's index into the initial value of the entry's CRC-32.
 
-It is odd, so indexes that differ modulo 2**32 give different products.
+Because the multiplier is odd, two indexes give the same 32-bit product only if they are equal modulo 2**32.
 """
 
 
 def term_seed(term: int) -> int:
-    """Return the value that a log entry's term adds to the seed of the entry's checksum.
+    """Return the number that mixes a log entry's term into the initial value of the entry's CRC-32.
 
-    The term's upper 32 bits are folded into the lower 32, so that all bits affect the 32-bit seed.
+    The initial value has only 32 bits, so the term's upper half is XORed into its lower half first.
     """
     return (term ^ term >> 32) * 40503
 
@@ -53,7 +53,7 @@ def entry_checksum(index: int, term: int, command: bytes, membership: bytes | No
 
 
 def seal(record: bytes, name: str) -> bytes:
-    """Return `record` followed by a checksum that also covers the name under which it is stored."""
+    """Return `record` with a checksum appended. The checksum covers both `record` and its `name`."""
     return record + _CHECKSUM.pack(crc32(record, crc32(name.encode())))
 
 
@@ -110,9 +110,10 @@ def unpack_membership_untrusted(data: bytes) -> Membership:
 
 
 def pack_hard_state(state: HardState) -> bytes:
-    """Encode Raft's hard state: the term, the promise ceiling and, if the member has voted, the candidate's id.
+    """Encode Raft's hard state: the term, `promise_ceiling_s`, and the vote if there is one.
 
-    The promise ceiling is an upper bound on how long the member has promised a host not to vote for another.
+    Members promise the leader not to vote for another member for a limited time. `promise_ceiling_s` is an upper
+    bound on that time, in seconds.
     """
     return _HARD_STATE.pack(state.term, state.promise_ceiling_s) + (state.voted_for or b"")
 

@@ -1,11 +1,12 @@
 """Storage in a single SQLite file that survives crashes and power failures.
 
-Each change is one transaction with one sync. The file has three tables:
+Each change is one transaction with one disk sync. The file has three tables:
 
-- `entry` holds the log. Rows before the index in the `log_first` record are compacted, and are deleted gradually.
 - `record` holds named values, each with a checksum.
-- `chunk` holds snapshot data. The `snapshot` record names the chunks of the current snapshot, so a crash while
-  writing a new one leaves only unreferenced chunks.
+- `entry` holds the log. The record `log_first` gives the index at which the log starts. Rows with a lower index
+  are left over from compaction, and are deleted gradually.
+- `chunk` holds snapshot data. The record `snapshot` identifies the chunks of the current snapshot. A crash while
+  writing a new snapshot is therefore harmless: it only leaves unreferenced chunks behind.
 """
 
 from __future__ import annotations
@@ -37,17 +38,19 @@ Each row is written in its own transaction, so a log write never waits for more 
 """
 
 CHUNKS_PER_SYNC = 4
-"""Sync to disk after writing this many snapshot chunks.
+"""Number of snapshot chunks to write between two disk syncs.
 
-Only the final sync is needed for durability. The periodic syncs ensure that a log write never has to flush 1 MiB
-or more of pending snapshot data.
+For durability, one sync at the end of the snapshot would be enough. But the sync of a log write also flushes any
+unsynced snapshot data, which delays that write. Periodic syncs keep the unsynced data below 1 MiB.
 """
 
 FREED_BYTES, FREED_ENTRIES = 256 * 1024, 1024
-"""How many bytes and entries of the compacted log each write may delete, plus twice the amount that it appends.
+"""Base limits on how many bytes and entries of the compacted log one write deletes.
 
-Compacted entries are deleted gradually because all members compact at the same index. Deleting them all at once
-would delay a commit on every member at the same time: deleting 16 MiB in one transaction takes about 72 ms.
+A write that appends entries raises these limits by twice the bytes and entries that it appends.
+
+Compacted entries are deleted gradually because deleting 16 MiB in one transaction takes about 72 ms. All members
+compact at the same index, so that delay would hit every member at the same time.
 """
 
 _INSERT_ENTRY = "INSERT INTO entry VALUES (?, ?, ?, ?, ?)"
@@ -65,13 +68,13 @@ _T = TypeVar("_T")
 class SqliteStorage:
     """A `Storage` in a SQLite file.
 
-    The file and its parent directories are created if necessary. The file contains the member's private key, so
-    only its owner can read it. It is locked until `close` is called.
+    The file and its parent directories are created if necessary. Only the file's owner can read the file, because
+    it contains the member's private key. The file stays locked until `close` is called.
 
     Args:
         path: The path of the storage file.
-        machine: Returns this computer's id, or None if it has none, which disables local detection of copied
-            files.
+        machine: A function that returns this computer's id, which is used to detect copied files. If the function
+            returns None, that check is skipped.
 
     Raises:
         StorageCopied: The file is a copy of another storage file on this computer.
@@ -224,8 +227,8 @@ class SqliteStorage:
         if now != recorded:
             with self._transaction():
                 self._put("place", pack_location(now))
-            # Move the write-ahead log into the main file, so that a copy of the main file alone also contains the
-            # recorded location.
+            # The new location is only in SQLite's write-ahead log so far. Move it into the main file, so that a
+            # copy is detected even if only the main file was copied.
             self._connection().execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
 
     def _connection(self) -> LockedConnection:
@@ -266,10 +269,11 @@ class SqliteStorage:
 
     @contextmanager
     def _synced(self, at_once: bool) -> Iterator[None]:
-        """Skip the disk sync for the transaction in the `with` block, unless `at_once` is true.
+        """Control whether the transaction in the `with` block is synced to disk when it commits.
 
-        A commit that is not synced becomes durable with the next synced commit. A power failure before then rolls
-        it back entirely (https://www.sqlite.org/pragma.html#pragma_synchronous, NORMAL in WAL mode).
+        If `at_once` is false, the sync is skipped, and the transaction becomes durable with the next synced
+        commit. A power failure before that commit rolls the whole transaction back. See NORMAL in WAL mode at
+        https://www.sqlite.org/pragma.html#pragma_synchronous.
         """
         connection = self._connection()
         (level,) = connection.execute("PRAGMA synchronous").fetchone()
@@ -283,9 +287,9 @@ class SqliteStorage:
             connection.execute(f"PRAGMA synchronous = {level}")
 
     def _find_oldest(self) -> int:
-        """Return the lowest log index in the `entry` table, counting compacted rows that are not deleted yet.
+        """Return the lowest log index in the `entry` table, or the log's start index if it is empty.
 
-        If the table is empty, this returns the index at which the log starts.
+        Rows that are left over from compaction are included.
         """
         with translate_errors(self.path):
             (oldest,) = self._connection().execute("SELECT min(log_index) FROM entry").fetchone()
@@ -303,8 +307,8 @@ class SqliteStorage:
         bounds = (self._log_range.first, FREED_ENTRIES + 2 * len(appended))
         totals = f"SELECT ifnull(max(log_index), 0), total(size) FROM ({rows})"  # noqa: S608  # constant SQL
         upto, total_size = self._connection().execute(totals, bounds).fetchone()
-        # The rows exceed the byte budget, so find where to stop. Reading row by row is slow, but these entries are
-        # large, so only a few are read.
+        # If the rows exceed the byte budget, read them one by one to find the last row to delete. That is slow per
+        # row, but the rows must be large in this case, so only a few are read.
         if total_size > budget:
             for index, size in self._connection().execute(rows, bounds):
                 upto, budget = index, budget - size
@@ -335,8 +339,8 @@ class SqliteStorage:
         with self._synced(number % CHUNKS_PER_SYNC == 0), self._transaction() as connection:
             row = (number, data, crc32(data, number & 0xFFFFFFFF))
             connection.execute("INSERT INTO chunk VALUES (?, ?, ?)", row)
-            # Delete two obsolete chunks for each new one. Deleting them all when the snapshot is finished would
-            # delay commits by about 50 ms for a 16 MiB snapshot.
+            # Delete two obsolete chunks for each new chunk, to spread out the work. Deleting a whole 16 MiB
+            # snapshot at once would delay commits by about 50 ms.
             freed = [(old,) for old in self._garbage[-2:]]
             connection.executemany("DELETE FROM chunk WHERE number = ?", freed)
         del self._garbage[-2:]

@@ -26,10 +26,10 @@ FORMAT_VERSION = 1
 """The version of the schema below, stored as SQLite's `user_version`."""
 
 QUICK_CHECK_SIZE_MAX = 64 * 1024 * 1024
-"""The maximum size, in bytes, of a file that is verified with `PRAGMA quick_check` when it is opened.
+"""Files up to this size, in bytes, are verified with `PRAGMA quick_check` when they are opened.
 
-The check takes 1.5 ms per MiB if the file is in the operating system's cache, so larger files would open
-noticeably more slowly. They rely on the row checksums instead, which are verified on every read anyway.
+The check takes 1.5 ms per MiB even if the operating system has cached the file, so it would noticeably slow down
+opening a larger file. Larger files rely on the row checksums, which are verified on every read.
 """
 
 _SCHEMA = f"""
@@ -53,14 +53,14 @@ _PRAGMAS = (
     ("journal_mode", "WAL"),
     # Sync to disk on every commit. With the setting NORMAL, a power failure could undo a stored Raft vote.
     ("synchronous", "FULL"),
-    # On macOS, a plain fsync leaves the data in the drive's cache, and these two pragmas make SQLite flush that
-    # cache. They do nothing on other systems, and are not enough with Apple's build of SQLite; see `drive_cache`.
+    # On macOS, a plain fsync leaves the data in the drive's cache. The next two pragmas make SQLite flush that
+    # cache, and have no effect on other systems. Apple's build of SQLite needs an extra flush; see `drive_cache`.
     ("fullfsync", "ON"),
     ("checkpoint_fullfsync", "ON"),
-    # Checkpoint the write-ahead log after this many pages (4 MiB). There are no other readers, so checkpoints
-    # always complete and the log stays bounded.
+    # Copy the write-ahead log into the main file (a checkpoint) when it reaches 1000 pages, or 4 MiB. No other
+    # connection can block a checkpoint, so the write-ahead log stays small.
     ("wal_autocheckpoint", "1000"),
-    # If a huge batch makes the write-ahead log larger than this, truncate the log after the next checkpoint.
+    # A very large transaction can grow the write-ahead log beyond 16 MiB. Shrink it after the next checkpoint.
     ("journal_size_limit", str(16 * 1024 * 1024)),
     # Detect damaged pages as they are read.
     ("cell_size_check", "ON"),
@@ -90,7 +90,7 @@ _SHORT_READ = 522  # SQLITE_IOERR_SHORT_READ: the file ends in the middle of a p
 
 
 def corrupt(path: Path, found: str) -> StorageCorrupt:
-    """Return a StorageCorrupt error whose message gives the path, the problem (`found`) and how to recover."""
+    """Return a StorageCorrupt error with advice on how to recover. `found` describes the problem."""
     return StorageCorrupt(f"{path}: {found}; if this is your game's storage file, {_MOVE_AWAY}")
 
 
@@ -106,7 +106,8 @@ def translate_errors(path: Path) -> Iterator[None]:
 
 
 def _translate(path: Path, error: sqlite3.Error) -> FailoverError:
-    code = getattr(error, "sqlite_errorcode", None)  # absent if the error comes from Python's sqlite3 module
+    # Errors that Python's sqlite3 module raises itself have no SQLite error code.
+    code = getattr(error, "sqlite_errorcode", None)
     primary = None if code is None else code & 0xFF
     if primary in _IN_USE:
         return StorageInUse(f"{path} is open in another process; close it there, or use another file")
@@ -163,9 +164,9 @@ def open_exclusive(path: Path) -> LockedConnection:
         assert isinstance(connection, LockedConnection)
         connection.lock = lock
         try:
-            # Set the locking mode before running any query. Recent versions of SQLite read the schema for every
-            # SELECT. In the default locking mode, that maps a shared-memory (-shm) file, which Windows then
-            # refuses to delete.
+            # This call sets the exclusive locking mode, and must come before any query. Recent versions of SQLite
+            # read the schema for every SELECT. In the default locking mode, that read maps a shared-memory (-shm)
+            # file, and Windows refuses to delete a mapped file.
             _lock_and_check(path, connection)
             connection.flushes_drive = is_apple_build(connection)
         except BaseException:
@@ -180,9 +181,9 @@ def open_read_only(path: Path) -> sqlite3.Connection:
         if not path.exists():
             raise StorageFailed(f"{path}: there is no such file")
         check_is_ours(path)
-        # If a write-ahead log exists, open the file normally. Either the file is in use, in which case the first
-        # read fails, or a crash left the log behind and its contents must be read too. If there is no log, use
-        # `immutable` to keep SQLite from creating auxiliary files.
+        # Without a write-ahead log, use `immutable`, which keeps SQLite from creating auxiliary files. If a
+        # write-ahead log exists, open the file normally, because a crash may have left committed data in that log.
+        # The log also exists while the file is in use, but then the first read fails.
         left_over = path.with_name(path.name + "-wal").exists()
         connection = _connect(path, "mode=ro" if left_over else "mode=ro&immutable=1")
         try:
@@ -196,32 +197,35 @@ def open_read_only(path: Path) -> sqlite3.Connection:
 def check_is_ours(path: Path) -> None:
     """Raise StorageCorrupt if this library did not write the file. The file is never modified.
 
-    This reads through an `immutable` SQLite connection, which takes no locks and creates no files. Opening and
-    closing the file directly would release this process's POSIX locks on it
-    (https://www.sqlite.org/howtocorrupt.html, 2.2).
+    The file is read through an `immutable` SQLite connection, which takes no locks and creates no files. A plain
+    `open` would be unsafe: on POSIX, closing any descriptor for a file releases all of the process's locks on that
+    file (https://www.sqlite.org/howtocorrupt.html, section 2.2).
     """
     if path.is_dir():
         raise StorageCorrupt(f"{path} is a directory; give the path of a file inside it")
     if not path.is_file():
         raise StorageCorrupt(f"{path} is not a regular file; choose another path")
-    if path.stat().st_size == 0:  # this library never leaves an empty file; see `_create`
+    if path.stat().st_size == 0:  # `_create` is atomic, so this library never leaves an empty file
         raise corrupt(path, "the file is empty, so it is not a storage file or the disk lost its contents")
     with closing(_connect(path, "mode=ro&immutable=1")) as connection:
         try:
             found = connection.execute("PRAGMA application_id").fetchone()[0]
         except sqlite3.DatabaseError as error:
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT:
-                return  # another process may be mid-write; the file is checked again once it is locked
+                # The file can appear corrupt while another process is writing to it. It is checked again after it
+                # has been locked.
+                return
             raise
     if found != APPLICATION_ID:
         raise corrupt(path, "the file is another program's database")
 
 
 def uri_of(path: PurePath) -> str:
-    r"""Return a `file:` URI for an absolute path, with an empty authority (https://www.sqlite.org/uri.html, 3.1).
+    r"""Return a `file:` URI for an absolute path, in a form that SQLite accepts.
 
-    For a Windows share such as \\server\homes, `as_uri` makes the server the authority, which SQLite rejects, so
-    the server is moved into the path.
+    SQLite rejects a URI with a server name in its authority (host) part, which `as_uri` produces for a Windows
+    share such as \\server\homes. This function moves the server name into the URI's path instead. See
+    https://www.sqlite.org/uri.html, section 3.1.
     """
     uri = path.as_uri()
     return uri if uri.startswith("file:///") else "file:////" + uri.removeprefix("file://")
@@ -240,8 +244,8 @@ def _connect(path: Path, options: str, kind: type[sqlite3.Connection] = sqlite3.
 
 def _set_pragmas(connection: sqlite3.Connection) -> None:
     for name, value in _PRAGMAS:
-        # A pragma that returns a row commits only after that row is fetched. Otherwise it would commit when its
-        # cursor is destroyed, where an error such as a full disk cannot be raised.
+        # Fetch the result, because some pragmas do not commit until their result has been read. Without the fetch,
+        # they would commit when the cursor is destroyed, and an error such as a full disk would be lost.
         connection.execute(f"PRAGMA {name} = {value}").fetchall()
 
 
@@ -297,7 +301,7 @@ def _create(path: Path) -> None:
         try:
             _link_into_place(temporary, path)
         except FileExistsError:
-            return  # another process created the file first; the caller will try to open that file
+            return  # another process created `path` first, so the caller opens that file instead
     finally:
         for suffix in ("", "-wal", "-journal"):
             retry_if_locked(partial(temporary.with_name(temporary.name + suffix).unlink, missing_ok=True))

@@ -63,9 +63,9 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
-    """Return the index range of the stored log, without validating the entries between its two ends.
+    """Return the index range of the stored log. The entries themselves are not validated.
 
-    Compacted rows that have not been deleted yet are excluded.
+    Rows that are left over from compaction are not part of the range.
     """
     with _report_corruption(path):
         recorded_first = read_record(connection, path, "log_first", records.unpack_number_untrusted)
@@ -92,7 +92,7 @@ def load_entries(
     """Return all stored log entries in order.
 
     Raises:
-        StorageCorrupt: the log has a gap, an invalid value or a wrong checksum, or does not match the snapshot.
+        StorageCorrupt: An entry is missing or damaged, or the log does not match the snapshot.
     """
     with _report_corruption(path), _without_collector():
         try:
@@ -113,10 +113,13 @@ def load_entries(
 
 
 def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry]:
-    """Read and verify the log entries from index `first` on. Raises TypeError if a column has the wrong type.
+    """Read and verify the log entries, starting at index `first`.
 
-    The code of `records.entry_checksum` is inlined here, because this loop delays every restart, and each function
-    call in the loop costs 0.1 s per million entries.
+    This loop runs on every restart, so it inlines `records.entry_checksum` for speed. A function call per entry
+    would add 0.1 s per million entries.
+
+    Raises:
+        TypeError: A column has the wrong type.
     """
     entries: list[Entry] = []
     expected, term_before, mark = first, Term(0), 0
