@@ -221,8 +221,8 @@ class SqliteStorage:
         now = location_of(self.path, computer_id, None if recorded is None else recorded.salt)
         if recorded is not None and now.is_copy_of(recorded):
             raise StorageCopied(
-                f"{self.path}: this is a copy of another storage file on this computer; move it away and "
-                "join again with a ticket and a new file"
+                f"{self.path}: this file is a copy of another storage file on this computer; move it away, "
+                "then join again with a ticket and a new storage file"
             )
         if now != recorded:
             with self._transaction():

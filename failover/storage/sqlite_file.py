@@ -206,7 +206,7 @@ def check_is_ours(path: Path) -> None:
     if not path.is_file():
         raise StorageCorrupt(f"{path} is not a regular file; choose another path")
     if path.stat().st_size == 0:  # `_create` is atomic, so this library never leaves an empty file
-        raise corrupt(path, "the file is empty, so it is not a storage file or the disk lost its contents")
+        raise corrupt(path, "the file is empty: either it is not a storage file, or the disk lost its contents")
     with closing(_connect(path, "mode=ro&immutable=1")) as connection:
         try:
             found = connection.execute("PRAGMA application_id").fetchone()[0]
@@ -287,7 +287,9 @@ def _create(path: Path) -> None:
     for suffix in ("-wal", "-journal"):
         left_over = path.with_name(path.name + suffix)
         if left_over.exists():  # SQLite would apply this leftover journal to the new file
-            raise corrupt(left_over, f"this journal belongs to {path.name}, which is missing")
+            raise corrupt(
+                left_over, f"this SQLite journal file belongs to the storage file {path.name}, which is missing"
+            )
     new_directories = [parent for parent in path.parents if not parent.exists()]
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")
