@@ -66,7 +66,7 @@ class Checked(Generic[View]):
                 "callers cannot modify the state"
             )
         reply = self._machine.apply(command, context)
-        # Copy the context, so that the second state machine gets its own RNG with the same seed.
+        # The context holds an RNG. Copy the context, so that both state machines draw the same random numbers.
         other = self._copy.apply(command, replace(context))
         if reply != other:
             raise Violation(
@@ -81,7 +81,10 @@ class Checked(Generic[View]):
         return reply
 
     def _restored(self, what: str) -> StateMachine[View]:
-        """Restore a new state machine from the primary copy's snapshot, check that they match, and return it."""
+        """Return a new state machine restored from a snapshot of `_machine`.
+
+        Raises Violation if the two state machines have different digests.
+        """
         restored = self._make()
         restored.restore(iter([b"".join(self._machine.snapshot())]))
         where = difference(self._machine, restored)
@@ -143,7 +146,10 @@ MISSING = _Missing()
 
 
 def _parts(one: Any, other: Any) -> Iterator[tuple[str, tuple[object, object]]]:
-    """Yield the label and both values of each element, key or attribute of two objects of the same type."""
+    """Pair up the elements, dictionary values or attributes of two objects of the same type.
+
+    Yields `(label, (value in one, value in other))`, where the label is the index, key or attribute name.
+    """
     if isinstance(one, list | tuple):
         for at in range(max(len(one), len(other))):
             pair = [each[at] if at < len(each) else MISSING for each in (one, other)]

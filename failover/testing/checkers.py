@@ -38,11 +38,14 @@ def quorum_of(membership: Membership, agreeing: Collection[MemberId]) -> bool:
 
 
 class OneHost:
-    """Checks that at most one member is host at any instant, and that hosting starts at most once per term."""
+    """Checks that there is at most one host at any instant, and at most one new host per term.
+
+    A member also must not become the host twice in the same term.
+    """
 
     def __init__(self) -> None:
         self._running: dict[MemberId, float] = {}
-        """Maps each current host to the latest simulation time at which its lease expires."""
+        """Maps each current host to the expiry of its lease, as an upper bound in simulation time."""
         self._terms: set[Term] = set()
         self.tenures = 0
 
@@ -71,10 +74,10 @@ class OneHost:
         self._running[member] = lease_ends
 
     def ends(self, member: MemberId) -> None:
-        """Record that the member's server function returned or its process died.
+        """Record that the member is no longer the host: its server function returned or its process died.
 
-        A member that has been asked to stop hosting still counts as host until this call, or until its lease
-        expires.
+        Asking a member to stop hosting is not enough. The member counts as the host until this method is called or
+        its lease expires.
         """
         self._running.pop(member, None)
 
@@ -84,7 +87,7 @@ class WitnessesNeverHost:
 
     def __init__(self) -> None:
         self.witnesses: set[MemberId] = set()
-        """Every member that was made a witness. A witness never becomes a regular member."""
+        """The ids of all members that have ever been witnesses. A witness stays a witness for good."""
 
     def begins(self, member: MemberId, term: Term) -> None:
         """Record the start of a host session."""
@@ -108,8 +111,8 @@ class OneLeaderPerTerm:
 class OneVotePerTerm:
     """Checks that a member votes at most once per term, even across crashes (Raft paper, section 5.2).
 
-    A candidate's vote for itself is recorded only when the candidate wins. A candidate that requests votes and
-    crashes before its own vote is durable has not voted.
+    A candidate's vote for itself is recorded only when the candidate wins. Its vote requests do not prove that it
+    voted, because it can send them and then crash before its own vote is on disk.
     """
 
     def __init__(self) -> None:
@@ -121,7 +124,7 @@ class OneVotePerTerm:
             self._record_vote(sender, message.request_term, to)
 
     def leads(self, member: MemberId, term: Term) -> None:
-        """Record that `member` voted for itself in `term`, which is implied by its winning that term."""
+        """Record that `member` won the election in `term`, and therefore voted for itself."""
         self._record_vote(member, term, member)
 
     def is_elected(self, member: MemberId, term: Term, membership: Membership) -> None:
@@ -171,10 +174,13 @@ class OneHistory:
                 raise Violation(f"{member!r} applied index {entry.index} before index {len(self.committed) + 1}")
 
     def leads(self, member: MemberId, term: Term, last_index: LogIndex, entries: Iterable[Entry]) -> None:
-        """Check that a new leader, whose log ends with `entries`, has every entry committed in an earlier term.
+        """Check that a new leader has every entry that was committed in an earlier term.
 
-        A candidate that was paused can win an outdated term when it resumes. Such a leader may lack entries that
-        were committed only in a later term, even if they were appended in an earlier one.
+        `entries` is the tail of the leader's log.
+
+        The check uses the term in which an entry was committed, not only the term in which it was appended. A
+        paused candidate can resume and win its election after the cluster has moved on to later terms. That
+        outdated leader is allowed to lack entries that were committed in those later terms.
         """
         needed = min(
             bisect.bisect_left(self.committed, term, key=lambda committed: committed[0]),
@@ -208,9 +214,10 @@ class MonotonicIndexes:
         self._seen: dict[tuple[MemberId, int], tuple[int, int, int]] = {}
 
     def observe(self, member: MemberId, life: int, term: Term, commit: LogIndex, applied: LogIndex) -> None:
-        """Check that the term and indexes of `member` have not decreased since the last call.
+        """Check that the member's term, commit index and applied index have not decreased.
 
-        `life` identifies the member's current process: it is the number of times that the member has started.
+        `life` is the number of times that the member has started. Values are compared only with the previous call
+        that had the same `life`.
         """
         key, now = (member, life), (term, commit, applied)
         before = self._seen.get(key)
@@ -234,9 +241,10 @@ class DurableOnQuorum:
     def commits(
         self, member: MemberId, index: LogIndex, memberships: Iterable[Membership], holders: Iterable[MemberId]
     ) -> None:
-        """Check that the members that have stored entry `index` (`holders`) are a quorum of some membership.
+        """Check that the entry at `index`, which `member` has committed, is stored on a quorum.
 
-        Only the memberships in `memberships` are considered.
+        `holders` are the members that have stored the entry. They must form a quorum in at least one of
+        `memberships`.
         """
         holding = frozenset(holders)
         if not any(quorum_of(membership, holding) for membership in memberships):

@@ -47,7 +47,7 @@ class Command:
 Commands = Iterable[bytes | Command] | Callable[[Random], Iterable[bytes | Command]]
 """A sequence of commands, or a function that generates them.
 
-In a generator function, each `yield` evaluates to the state machine's reply to the yielded command.
+A generator function can receive the state machine's reply to each command: `reply = yield command`.
 """
 
 
@@ -94,22 +94,25 @@ def check_deterministic(
     The check finds nondeterminism that is visible on one computer: dependence on hash order, memory addresses,
     clocks or random numbers. It cannot find differences between platforms, such as the last digits of `math.sin`.
 
+    In a script, call this function only inside the `if __name__ == "__main__":` block.
+
     Args:
         machine: A callable that returns a new state machine, such as its class. It must be defined at the top
-            level of a module, because the worker processes import it. A script must call this function under `if
-            __name__ == "__main__":`.
+            level of a module, because the worker processes import it.
         commands: An iterable of bytes or `Command` objects, or a function that takes a `random.Random` and returns
-            such an iterable. In a generator, each `yield` returns the command's reply, so later commands can
-            depend on earlier replies.
-        seed: Seeds that `Random` and the hash randomization of both processes; 0 to 1,000,000,000. A set of two or
-            three elements can have the same order in both processes by coincidence, so try several seeds.
+            such an iterable. A generator can receive each reply with `reply = yield command`, so later commands
+            can depend on earlier replies.
+        seed: A number from 0 to 1,000,000,000. It seeds the `random.Random` passed to `commands`, and determines
+            each process's `PYTHONHASHSEED`. Try several seeds, because a set of two or three elements can have the
+            same order in both processes by coincidence.
 
     Returns:
         The number of commands and snapshots checked, and the CPU time of the slowest snapshot chunk.
 
     Raises:
-        Violation: The processes diverged, the state machine raised an exception, or a snapshot was incomplete or
-            included commands applied after it began. The message identifies the command.
+        Violation: The processes diverged, the state machine raised an exception, or a snapshot was wrong. A
+            snapshot is wrong if it is incomplete or includes commands applied after it began. The message
+            identifies the command.
         UsageError: There are no commands, or the worker processes cannot import `machine`.
 
     Example:
@@ -127,7 +130,8 @@ def check_deterministic(
         try:
             return _run(one, two, _contexts(_generate(commands, seed), asked), restores=True)
         except _Mismatch as difference:
-            # Rerun without snapshots, to find out whether a restore lost state that the digest does not cover.
+            # Find the cause by rerunning the commands without snapshots. If the processes still differ, `apply` is
+            # nondeterministic. If they agree, restoring a snapshot lost some state.
             try:
                 _run(one, two, _contexts(_replay(asked), []), restores=False)
             except _Mismatch as again:
@@ -193,7 +197,10 @@ def _compare(number: int, command: Command, one: WorkerProcess, two: WorkerProce
 
 
 def _check_restore(number: int, worker: WorkerProcess) -> SnapshotResult:
-    """Check that a snapshot restores to the same digest. The worker continues from the restored state."""
+    """Make the worker take a snapshot and restore it, and check that its digest is unchanged.
+
+    The worker applies all later commands to the restored state.
+    """
     copied = worker.restore_from_snapshot()
     if copied.error:
         raise Violation(f"the snapshot after command {number}: {copied.error}")
@@ -240,7 +247,7 @@ def _replay(commands: list[Command]) -> Generator[Command, bytes, None]:
 
 
 def _contexts(commands: Generator[Command, bytes, None], recorded: list[Command]) -> _CommandStream:
-    """Yield each command with a realistic `Context`, and record the command in `asked` for a later rerun."""
+    """Yield each command with a realistic `Context`, and append it to `recorded` for a later rerun."""
     time_us, generation = 0, Generation(bytes(16))
     command = next(commands, None)
     for index in _indices():

@@ -107,7 +107,10 @@ class WorkerProcess:
         return result
 
     def restore_from_snapshot(self) -> SnapshotResult:
-        """Replace the worker's state machine with a new instance restored from its own snapshot."""
+        """Make the worker snapshot its state machine and restore the snapshot into a new instance.
+
+        The new instance replaces the worker's state machine.
+        """
         self._send("copy")
         result: SnapshotResult = self._receive()
         return result
@@ -150,6 +153,7 @@ class WorkerProcess:
 def work(connection: Connection, machine: Callable[[], StateMachine], hash_seed: int) -> None:
     """Run the worker process: execute the parent's requests until the pipe closes."""
     ballast = [object() for _ in range(BALLAST * (hash_seed % 2))]
+    # Send the hash of an arbitrary fixed string, so that the parent can verify that PYTHONHASHSEED took effect.
     connection.send(hash("what its seed makes of this"))
     worker = Worker(machine)
     while True:
@@ -164,7 +168,10 @@ def work(connection: Connection, machine: Callable[[], StateMachine], hash_seed:
 
 
 class Worker:
-    """Handles the parent's requests in the worker process. Each request names one of these methods."""
+    """Executes the parent process's requests inside the worker process.
+
+    A request consists of the name of a `Worker` method and the arguments for that method.
+    """
 
     def __init__(self, make: Callable[[], StateMachine]) -> None:
         self._make = make
@@ -210,7 +217,7 @@ class Worker:
         return copied
 
     def begin(self, begun_after: int) -> None:
-        """Start a snapshot that advances by one chunk after each command."""
+        """Start a snapshot. One more chunk of the snapshot is read after each later command."""
         self._taking = _PendingSnapshot(self._machine, begun_after)
 
     def end(self) -> SnapshotResult:
@@ -235,7 +242,8 @@ class _PendingSnapshot:
             self._chunks = machine.snapshot()
         except Exception as error:
             self._error = f"`snapshot` raised {type(error).__name__}: {error}"
-        # Read the first chunk now, as a real member does, because a generator captures no state until then.
+        # If `snapshot` is a generator, its code does not run until the first chunk is requested. Read that chunk
+        # now, as a real member does, so that the generator captures the current state.
         self.read_chunk()
 
     def read_chunk(self) -> bool:
@@ -256,7 +264,10 @@ class _PendingSnapshot:
         return True
 
     def restored(self, make: Callable[[], StateMachine]) -> tuple[StateMachine | None, SnapshotResult]:
-        """Read the remaining chunks, restore them into a new state machine, and return it with the result."""
+        """Read the remaining chunks, and restore the whole snapshot into a new state machine.
+
+        Returns the new state machine (None on an error) and a `SnapshotResult`.
+        """
         while not self._error and self.read_chunk():
             pass
         if self._error:
@@ -275,16 +286,16 @@ class _PendingSnapshot:
 
 
 def _rechunk(chunks: list[bytes]) -> Iterator[bytes]:
-    """Split the snapshot into different chunks, as a member's disk and network code may do."""
+    """Split the snapshot data at new boundaries, because real storage and transfers can do so too."""
     data = b"".join(chunks)
     step = max(1, min(len(data) // 3 + 1, 60_000))
     return (data[at : at + step] for at in range(0, len(data), step))
 
 
 def _processor_time() -> float:
-    """Return this thread's CPU time, or wall-clock time if the CPU clock is too coarse.
+    """Return this thread's CPU time, or wall-clock time if the CPU clock's resolution is too low.
 
-    CPU time is preferred because other load on the computer does not affect it.
+    CPU time is the better measure, because it does not depend on how busy the computer is.
     """
     if time.get_clock_info("thread_time").resolution <= 0.001:
         return time.thread_time()

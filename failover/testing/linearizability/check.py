@@ -1,17 +1,20 @@
 """Checks whether a history is linearizable (Herlihy and Wing 1990).
 
-A history is linearizable if each operation can be assigned an instant between its invocation and its response,
-such that a sequential model would give the same replies in that order.
+A history is linearizable if each operation appears to take effect at one instant between its invocation and its
+response. Applying the operations to a sequential model in the order of those instants must give the recorded
+replies.
 
-The search follows Wing and Gong (1993), with Lowe's memoization (2017). It linearizes one operation at a time,
-never moves past the response of an operation that is not yet linearized, and never revisits the same set of
-operations with the same state. The worst case is exponential in the number of concurrent operations, so the search
-has a step limit and may return `UNDECIDED`.
+The search follows Wing and Gong (1993), with Lowe's memoization (2017). It builds an order one operation at a
+time. An operation can come next only if no remaining operation completed before it was invoked. The search never
+revisits the same set of operations with the same model state. The worst case is exponential in the number of
+concurrent operations, so the search has a step limit and may return `UNDECIDED`.
 
-Three optimizations keep typical histories linear. Independent partitions are checked separately (`Model.part`). A
-read whose reply matches the current state is linearized immediately, because delaying it cannot help. If the
-cluster (`Operation.place`) or the replies (`OnlyGrows`) suggest an order, that order is tried first, but it is
-still verified.
+Three optimizations let the search check a typical history in linear time:
+
+- Independent partitions of the state are checked separately (`Model.part`).
+- A read whose reply matches the current state is linearized immediately, because delaying it cannot help.
+- If the cluster (`Operation.place`) or the replies (`OnlyGrows`) suggest an order, the search tries that order
+  first. The suggested order is verified like any other.
 """
 
 from __future__ import annotations
@@ -28,9 +31,12 @@ from failover.testing.linearizability.search import Search
 STEPS_MAX = 500_000
 """Default limit on calls to `Model.apply` in one check. Reaching it takes a few seconds."""
 EXPLAINING_STEPS_MAX = 50_000
-"""Limit on calls to `Model.apply` in each search for a shorter counterexample, once a violation is found."""
+"""Limit on calls to `Model.apply` in each of the extra searches that explain a violation.
+
+These searches look for the shortest prefix of the history that is not linearizable.
+"""
 SHOWN_MAX = 12
-"""Maximum number of preceding operations, and of concurrent ones, to list when explaining a violation."""
+"""Maximum length of each list of operations in the explanation of a violation."""
 
 
 class Undecided(Exception):
@@ -105,10 +111,11 @@ def check_order(operations: Iterable[Operation], model: Model) -> None:
     """Check that the order given by `Operation.place` is a valid linearization.
 
     An operation's place is its position in the order that the cluster reported, such as its log index. This check
-    is stricter than `check_linearizable`, which accepts any valid order, and it needs no search. Every
-    acknowledged operation must have a place, and an operation without a place is treated as not executed.
-    Operations with the same place are ordered by invocation. For example, a read served after log index 7 was
-    applied has place 7, like the write at that index.
+    is stricter than `check_linearizable`, which accepts any valid order. It also needs no search.
+
+    Every acknowledged operation must have a place. An operation without a place is treated as not executed.
+    Operations can share a place, and are then ordered by invocation. For example, a write at log index 7 has place
+    7, and so does a read of the state at that index.
 
     Raises:
         Violation: A reply differs from the model's, an acknowledged operation has no place, a refused operation
@@ -131,16 +138,17 @@ def check_order(operations: Iterable[Operation], model: Model) -> None:
 
 
 def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) -> None:
-    """Check that each acknowledged operation took effect exactly once, and every other operation at most once.
+    """Check that acknowledged operations took effect exactly once, and all others at most once.
 
     Args:
         operations: A complete `History`.
-        effects: The numbers of the operations that took effect, in the order in which the state machine applied
-            them.
+        effects: The `Operation.number` of each operation that the state machine applied, in the order of
+            application.
 
     Raises:
-        Violation: An operation took effect twice, took effect although it was refused or never invoked, or was
-            acknowledged without taking effect; or the order of effects contradicts real time.
+        Violation: An operation took effect twice, or took effect although it was refused or never invoked. Also
+            raised if an acknowledged operation did not take effect, or if the order of `effects` contradicts real
+            time.
     """
     known = {each.number: each for each in operations}
     happened: list[Operation] = []
@@ -194,9 +202,10 @@ def _named(part: Hashable) -> str:
 def _explain_violation(
     part: Hashable, operations: list[Operation], model: Model, steps: int, effort: int
 ) -> Verdict:
-    """Return a verdict that explains the shortest non-linearizable prefix of the history.
+    """Return a verdict that describes the shortest prefix of the history that is not linearizable.
 
-    Binary search works because every prefix of a linearizable history is linearizable.
+    If a prefix is linearizable, so is every shorter prefix. A binary search therefore finds the shortest one that
+    is not.
     """
     ends = sorted(each.answered_event for each in operations if each.outcome in (Outcome.REPLIED, Outcome.REFUSED))
     low, high = 0, len(ends) - 1  # invariant: the prefix up to ends[high] is not linearizable
@@ -217,7 +226,10 @@ def _explain_violation(
 
 
 def _describe_failure(beginning: list[Operation], culprit: Operation, model: Model, effort: int) -> list[str]:
-    """Explain a violation: list a valid order of the earlier operations, then the response that cannot fit."""
+    """Return the lines of text that explain why the response to `culprit` is impossible.
+
+    They show a valid order of the earlier operations, then `culprit`, then the operations concurrent with it.
+    """
     search = Search(prefix(beginning, culprit.answered_event - 1), model, effort)
     lines = []
     if search.run():
@@ -239,9 +251,9 @@ def _describe_failure(beginning: list[Operation], culprit: Operation, model: Mod
 
 
 def _reply_of(culprit: Operation, order: list[Operation], model: Model) -> object:
-    """Return the reply that the model gives to `culprit` when the operations are applied in `order`.
+    """Apply the operations in `order` to the model, and return the model's reply to `culprit`.
 
-    If `culprit` is not in `order`, it is applied last.
+    If `order` does not contain `culprit`, then `culprit` is applied last.
     """
     state: Hashable = model.initial()
     for each in order:

@@ -39,7 +39,10 @@ class AnyReply(Enum):
 
 
 ANY_REPLY = AnyReply.ANY_REPLY
-"""A wildcard that matches any reply. Use it for an acknowledged operation whose reply was not recorded."""
+"""A wildcard that matches any reply.
+
+Use it for an operation that is known to have taken effect, but whose reply was not recorded.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,9 +68,9 @@ class Operation:
     answered_event: float = math.inf
     """The response's sequence number among all invocations and responses, or infinity if there was none."""
     place: float | None = None
-    """The operation's position in the order reported by the cluster, such as its log index, or None if unknown.
+    """The operation's position in the cluster's order of execution, or None if it is unknown.
 
-    The checkers verify this position instead of trusting it.
+    This is typically the log index. The checkers do not assume that the position is correct; they verify it.
     """
 
     @property
@@ -77,7 +80,10 @@ class Operation:
 
     @property
     def ends_event(self) -> float:
-        """The sequence number of the reply, by which the operation took effect, or infinity without a reply."""
+        """The sequence number of the reply event, or infinity if the operation received no reply.
+
+        The operation must have taken effect before this event.
+        """
         return self.answered_event if self.is_certain else math.inf
 
     @property
@@ -165,7 +171,10 @@ class History:
 
 
 def prefix(operations: Iterable[Operation], last_event: float) -> list[Operation]:
-    """Return the history as of `last_event`. Operations that were answered later appear as unanswered."""
+    """Return the history as it was just after the event with the sequence number `last_event`.
+
+    An operation that was answered only after that event is returned as unanswered.
+    """
     return [
         each
         if each.answered_event <= last_event

@@ -46,15 +46,17 @@ class Model(Protocol):
 
 @runtime_checkable
 class OnlyGrows(Protocol):
-    """A model whose state only grows, so that its replies reveal the order of operations.
+    """A model whose state only grows, such as a counter or an append-only list.
 
-    The linearizability search uses that order to rule out alternatives early.
+    The replies of such a model reveal the order in which the operations took effect. The linearizability search
+    uses the replies to rule out other orders early.
     """
 
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
-        """Map each operation's number to its likely position in the order, as inferred from the replies.
+        """Infer the order of the operations from their replies.
 
-        The search tries this order first, so a wrong result only makes it slower.
+        Returns a mapping from `Operation.number` to the operation's likely position. The search uses the positions
+        only to decide what to try first, so wrong positions can slow it down but cannot change its verdict.
         """
 
     def is_too_late(self, state: Any, asked: Any, reply: object) -> bool:
@@ -150,7 +152,10 @@ class Counter:
         return None
 
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
-        """Map each operation's number to the total that it returned, which gives its position in the order."""
+        """Map each `Operation.number` to the total that the operation returned.
+
+        The counter never decreases, so sorting by these totals gives the likely order of execution.
+        """
         return {each.number: each.reply for each in operations if isinstance(each.reply, int)}
 
     def is_too_late(self, state: int, asked: Add | Read, reply: object) -> bool:
@@ -253,7 +258,7 @@ class AppendOnlyList:
         return places
 
     def is_too_late(self, state: Chain, asked: Append | Read, reply: object) -> bool:
-        """Return True if the list `state` can no longer grow into one in which `asked` returns `reply`."""
+        """Return True if the operation `asked` cannot return `reply`, now or after further appends."""
         if isinstance(asked, Read):
             return not isinstance(reply, tuple) or not state.may_become(reply)
         return not isinstance(reply, int | float) or reply <= state.length

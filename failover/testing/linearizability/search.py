@@ -1,8 +1,10 @@
-"""The depth-first search for a linearization. See `check.py` for the algorithm's description and sources.
+"""The depth-first search for a linearization. `check.py` describes the algorithm and its sources.
 
-Operations that certainly took effect are numbered in order of invocation. All of them below `low` are linearized,
-and the bitmask `window` tracks those from `low` upward. Operations with an unknown outcome are optional: a
-linearization may include any subset of them.
+A linearization must include every operation that certainly took effect. Those operations are numbered in order of
+invocation, and each `_SearchNode` records which of them have been linearized. All operations numbered below `low`
+have been linearized. Bit i of `window` is set if operation `low + i` has been linearized too.
+
+Operations with an unknown outcome are optional: a linearization may include any subset of them.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ class _SearchNode:
     low: int
     window: int
     options: int
-    """Bitmask of the operations with an unknown outcome that have been linearized so far."""
+    """A bitmask with one bit per operation whose outcome is unknown, set once it is linearized."""
     state: Hashable
 
     def with_certain(self, number: int, state: Hashable) -> _SearchNode:
@@ -93,7 +95,8 @@ class Search:
     def _find_final_read(self) -> Operation | None:
         """Return the read that was invoked after all other acknowledged operations completed, if any.
 
-        Such a read must be linearized last, so its reply constrains every earlier state.
+        That read must be linearized last. The search can therefore discard any state that cannot lead to the
+        read's reply.
         """
         certain = self._certain
         if len(certain) < 2 or not self._model.changes_nothing(certain[-1].asked, certain[-1].reply):
@@ -114,24 +117,24 @@ class Search:
                 continue
             after = node.with_certain(number, state[0])
             if self._model.changes_nothing(each.asked, each.reply):
-                # A read-only operation that is valid here gains nothing from a later position, so linearize it now
-                # and try no other operation at this point.
+                # This operation changes nothing and its reply matches the current state, so postponing it cannot
+                # help. Linearize it now, and skip the alternatives.
                 yield each, after
                 return
             steps.append((each, after))
         claimed, others = self._open_options(node, limit)
         steps += [step for number in claimed for step in self._option(node, number)]
-        # Try the operations in order of their likely positions, and otherwise in the order of their responses.
+        # Sort the candidates by their likely position. Break ties by trying the earliest response first.
         steps.sort(key=lambda step: (self._places.get(step[0].number, math.inf), step[0].answered_event))
         yield from steps
         for number in others:
             yield from self._option(node, number)
 
     def _due(self, node: _SearchNode) -> tuple[float, list[int]]:
-        """Return a deadline, and the acknowledged operations that may be linearized next.
+        """Return a deadline, and the acknowledged operations that can be linearized next.
 
-        The deadline is the earliest response of any acknowledged operation that is not linearized yet. Only
-        operations that were invoked before it may come next.
+        The deadline is the earliest response among the acknowledged operations that remain to be linearized. An
+        operation can come next only if it was invoked before the deadline.
         """
         limit, due = math.inf, []
         window, number = node.window, node.low
@@ -155,10 +158,12 @@ class Search:
         )
 
     def _open_options(self, node: _SearchNode, limit: float) -> tuple[Iterable[int], Iterable[int]]:
-        """Return the operations with an unknown outcome that may be linearized next, in two groups.
+        """Return the operations with an unknown outcome that can be linearized next, in two groups.
 
-        The first group has a likely position in the order, and the second does not. These operations have no
-        deadline, so equal operations, such as two `Add(1)`, are interchangeable and only one of them is returned.
+        The first group contains the operations whose likely position is known, and the second contains the rest.
+
+        An operation with an unknown outcome can take effect at any later time. Two equal operations, such as two
+        calls of `Add(1)`, are therefore interchangeable, and each group includes only one of the two.
         """
         claimed: dict[object, int] = {}
         others: dict[object, int] = {}
