@@ -62,8 +62,8 @@ class Checked(Generic[View]):
         what = f"command {self._applied} ({command!r:.60})"
         if self._machine.digest() != self._digest:
             raise Violation(
-                f"the state changed outside `apply`, before {what}; make `view()` return a copy so that "
-                "callers cannot modify the state"
+                f"the state changed outside `apply`, some time before {what}; make `view()` return a copy, "
+                "so that its callers cannot modify the state"
             )
         reply = self._machine.apply(command, context)
         # The context holds an RNG. Copy the context, so that both state machines draw the same random numbers.
@@ -75,7 +75,9 @@ class Checked(Generic[View]):
         self._digest = self._machine.digest()
         if self._digest != self._copy.digest():
             where = difference(self._machine, self._copy) or "the digests differ"
-            raise Violation(f"{what} left the two copies in different states: {where}. {DETERMINISM_HINT}")
+            raise Violation(
+                f"the two copies of the state machine differ after {what}: {where}. {DETERMINISM_HINT}"
+            )
         if self._applied % self._restore_every == 0:
             self._copy = self._restored(what)
         return reply
@@ -92,7 +94,11 @@ class Checked(Generic[View]):
             where = where or "the digests differ"
             raise Violation(f"the snapshot after {what} does not contain the whole state: {where}")
         if where:
-            log.warning("the snapshot after %s restores to the same digest, but a field differs: %s", what, where)
+            log.warning(
+                "restoring the snapshot taken after %s gave the expected digest, but a field differs: %s",
+                what,
+                where,
+            )
         return restored
 
     def view(self) -> View:

@@ -137,9 +137,9 @@ def check_deterministic(
             except _Mismatch as again:
                 raise Violation(f"{again}\n{DETERMINISM_HINT}") from None
             raise Violation(
-                f"{difference}\nThe processes agree when no snapshots are taken, so `restore` produces a "
-                "different state with the same digest. Some field is missing from both the snapshot and "
-                "the digest."
+                f"{difference}\nThe processes agree when no snapshots are taken, so restoring a snapshot "
+                "changes the state. The digest did not reveal that change. Look for a field that is "
+                "missing from both the snapshot and the digest."
             ) from None
 
 
@@ -203,12 +203,12 @@ def _check_restore(number: int, worker: WorkerProcess) -> SnapshotResult:
     """
     copied = worker.restore_from_snapshot()
     if copied.error:
-        raise Violation(f"the snapshot after command {number}: {copied.error}")
+        raise Violation(f"could not take and restore a snapshot after command {number}: {copied.error}")
     if copied.digest_before != copied.digest_after:
         raise Violation(
-            f"the snapshot after command {number} restores to digest {_shown(copied.digest_after)}, "
-            f"expected {_shown(copied.digest_before)}: the snapshot is incomplete, or `restore` keeps part "
-            "of the old state"
+            f"the snapshot after command {number} restores to digest {_shown(copied.digest_after)} instead "
+            f"of {_shown(copied.digest_before)}; either the snapshot is incomplete, or `restore` keeps "
+            "part of the old state"
         )
     return copied
 
@@ -217,11 +217,14 @@ def _check_interleaved_snapshot(worker: WorkerProcess) -> SnapshotResult:
     """Check that a snapshot was not affected by the commands applied while its chunks were being read."""
     copied = worker.end_snapshot()
     if copied.error:
-        raise Violation(f"the snapshot started after command {copied.begun_after}: {copied.error}")
+        raise Violation(
+            f"could not finish and restore the snapshot that started after command {copied.begun_after}: "
+            f"{copied.error}"
+        )
     if copied.digest_before != copied.digest_after:
         raise Violation(
-            f"the snapshot started after command {copied.begun_after} is not frozen: it includes commands "
-            f"applied between its chunks. It restores to digest {_shown(copied.digest_after)}, expected "
+            f"the snapshot that started after command {copied.begun_after} is not frozen: later commands "
+            f"changed its contents. It restores to digest {_shown(copied.digest_after)} instead of "
             f"{_shown(copied.digest_before)}. `snapshot` must capture the state at the time of the call"
         )
     return copied

@@ -142,8 +142,9 @@ class WorkerProcess:
     def _raise_ended(self) -> None:
         self._process.join(1.0)
         raise Violation(
-            f"{self.name} exited with code {self._process.exitcode}; make sure that it can import the "
-            'state machine, and call `check_deterministic` under `if __name__ == "__main__":` in scripts'
+            f"{self.name} exited with code {self._process.exitcode}. Make sure that the process can import "
+            "the state machine. In a script, call `check_deterministic` only under `if __name__ == "
+            '"__main__":`'
         ) from None
 
 

@@ -126,15 +126,20 @@ def check_order(operations: Iterable[Operation], model: Model) -> None:
     ordered = [each for _, _, each in sorted(order, key=lambda item: item[:2])]
     for each in everything:
         if each.place is None and each.is_certain:
-            raise Violation(f"an acknowledged operation has no place in the order:\n  {each}")
+            raise Violation(
+                f"an acknowledged operation has no place in the order that the cluster reported:\n  {each}"
+            )
         if each.place is not None and not each.may_have_happened:
-            raise Violation(f"a refused operation has a place in the order:\n  {each}")
+            raise Violation(f"a refused operation has a place in the order that the cluster reported:\n  {each}")
     _check_real_time(ordered)
     state: Hashable = model.initial()
     for each in ordered:
         state, reply = model.apply(state, each.asked)
         if each.is_certain and each.reply is not ANY_REPLY and each.reply != reply:
-            raise Violation(f"at this operation's place, the model replies {_short(reply)}:\n  {each}")
+            raise Violation(
+                "this operation received the wrong reply; in the order that the cluster reported, the model "
+                f"replies {_short(reply)}:\n  {each}"
+            )
 
 
 def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) -> None:
@@ -177,8 +182,8 @@ def _check_real_time(order: Iterable[Operation]) -> None:
     for each in order:
         if latest is not None and each.ends_event < latest.invoked_event:
             raise Violation(
-                "the first operation completed before the second was invoked, but is ordered after it:\n  "
-                f"{each}\n  {latest}"
+                "two operations are in the wrong order: the first one below completed before the second "
+                f"was invoked, but took effect later:\n  {each}\n  {latest}"
             )
         if latest is None or each.invoked_event > latest.invoked_event:
             latest = each
