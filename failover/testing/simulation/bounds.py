@@ -57,8 +57,8 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
     applied_ahead = core.log.last_index - core.applied_index
     found["applied entries in memory"] = (
         core.log.last_index - core.log.base_index - applied_ahead,
-        # The limit is generous because the log keeps growing while a snapshot is in progress, and while a full
-        # disk prevents storing the snapshot.
+        # The limit is generous, because the log cannot be compacted until a snapshot has been stored. A slow
+        # snapshot or a full disk delays that, and the log keeps growing in the meantime.
         4 * (timing.snapshot_entries + timing.kept_entries) + PENDING_MAX,
     )
     return found

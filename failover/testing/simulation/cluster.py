@@ -1,7 +1,7 @@
 """A simulated cluster that runs the real main loop, encryption and storage code in virtual time.
 
-Each computer runs `open_member` in its own trio run. The network, disks and clocks are simulated and nothing
-sleeps, so a simulated hour takes only as long as processing its events. This module provides the environment;
+Each computer runs `open_member` in its own trio event loop. The network, disks and clocks are simulated. The
+simulation never waits in real time, but jumps from one event to the next. This module injects no faults itself;
 `FaultSchedule` decides which faults to inject and when.
 """
 

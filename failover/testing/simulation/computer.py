@@ -37,7 +37,7 @@ BLOCKED_S = 0.004
 
 
 def core_of(node: Components) -> Core:
-    """Return a member's Raft core without taking its lock, which is safe in a single-threaded simulation."""
+    """Return a member's Raft core. No lock is needed, because the simulation has only one thread."""
     return node.engine._core
 
 
@@ -247,7 +247,7 @@ class MemberProcess(Process):
     async def _play(self, play: Play, member: Member) -> None:
         try:
             await play(member, Random(self.world.rng.random()))
-        except* Closed:  # `Closed` arrives in an exception group if `play` uses a nursery
+        except* Closed:  # use `except*`, because a nursery in `play` wraps `Closed` in an exception group
             pass  # the member has stopped, and its `Stopped` event already reports why
 
     def _on_start(self, node: Components) -> None:
@@ -257,7 +257,7 @@ class MemberProcess(Process):
         self.computer.watcher.begins(self, node)
 
     def crash(self) -> None:
-        """Kill the process. If it has a watchdog, simulate the crash report that it sends to the other members."""
+        """Kill the process. If it has a watchdog, the watchdog reports the crash to the other members."""
         if self.is_alive and self.has_watchdog and self.node is not None and self.node.context.exit_notice.is_on:
             self.sends_exit_notice = True
             world, notice = self.world, EXIT_NOTICE_HEADER + self._exit_secret
@@ -285,9 +285,9 @@ class MemberProcess(Process):
             self.computer.watcher.stepped(self)
 
     def take_turn(self) -> bool:
-        """Simulate the heartbeat thread, which drives Raft while the member's main loop is blocked.
+        """Simulate one iteration of the heartbeat thread. Return True if it ran a Raft step.
 
-        Returns True if the main loop was blocked and a Raft step was taken.
+        The heartbeat thread runs Raft only while the member's main loop is blocked.
         """
         if self.node is None or self.node.replica.is_witness:
             return False
@@ -306,13 +306,17 @@ class MemberProcess(Process):
         self.computer.ended(error)
 
     def close(self) -> None:
-        """Shut the member down gracefully. It transfers leadership if it is the host, and keeps its membership."""
+        """Shut the member down gracefully, without leaving the cluster.
+
+        If the member is the host, it transfers leadership first.
+        """
         if self._closing is not None and self.is_running:
             with self._run.inside():
                 self._closing.set()
             self.step()
         elif self._closing is None:
-            self.crash()  # the member is still starting, so simulate the player force-quitting the game
+            # The member is still starting and cannot be closed yet. Kill it, as an impatient player would.
+            self.crash()
 
     def run_task(self, task: Callable[[Member], Awaitable[object]], done: Callable[[Any], None]) -> None:
         """Run `task(member)` inside this process, then call `done` with its result or `FailoverError`.

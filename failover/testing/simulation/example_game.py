@@ -36,7 +36,10 @@ class ServeFailed(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ListView:
-    """An immutable view of the first `length` items. Sharing `items` is safe because the list is append-only."""
+    """An immutable view of the first `length` items of the list `items`.
+
+    The list is not copied. It is append-only, so its first `length` items never change.
+    """
 
     items: list[bytes]
     length: int
@@ -92,14 +95,17 @@ class Workload:
     refused: float = 0.0
     """The fraction of requests that the server function refuses."""
     fails: float = 0.0
-    """The probability that a host's server function eventually raises an exception or stops reading requests."""
+    """The probability that a server function fails after running for a while.
+
+    It fails either by raising an exception or by no longer reading requests.
+    """
     keyed: float = 0.3
     """The fraction of requests that have an idempotency key.
 
     These requests are retried, even across restarts, until their outcome is known.
     """
     lingers: float = 0.0
-    """The probability that a host's server function is slow to exit after it is canceled."""
+    """The probability that a server function keeps running for a while after it is canceled."""
 
     @classmethod
     def draw(cls, rng: Random) -> Workload:
@@ -172,7 +178,8 @@ class ExampleGame:
     async def _read_on_host(self, host: Host) -> None:
         """Periodically read the host's local state, and record the read in the history.
 
-        Such a read must be linearizable, because no other host can append while this host's lease is valid.
+        The linearizability check covers these reads too. The local state must be up to date, because no other
+        member can append items while the host's lease is valid.
         """
         while True:
             await trio.sleep(TICK_S)

@@ -43,7 +43,7 @@ class FaultKind(Enum):
     SUSPEND = "suspend"
     """Put a random computer to sleep without warning. Datagrams sent to it are lost until it wakes up."""
     SLEEP_HOST = "sleep host"
-    """Warn the host that its computer is about to sleep, sometimes only just before, and put it to sleep."""
+    """Put the host's computer to sleep, after warning the host up to 1.5 seconds in advance."""
     REPLAY_EXIT_NOTICE = "replay exit notice"
     """Resend a watchdog's earlier crash report (an exit notice) to all members, as an eavesdropper could."""
     FORGE_EXIT_NOTICE = "forge exit notice"
@@ -59,7 +59,7 @@ class FaultKind(Enum):
     CUT_HOST = "cut host"
     """Disconnect the host from one member or from all members, in one direction or both."""
     SLOW_LINK = "slow link"
-    """Increase the latency in one direction between two random members, to at most 2 seconds."""
+    """Delay the datagrams from one random member to another by up to 2 seconds."""
     HEAL = "heal"
     """Repair all cut and slow links, and resume all paused or sleeping processes."""
     MOVE = "move"
@@ -130,7 +130,7 @@ class Faults:
     strokes: frozenset[FaultKind] = frozenset(FaultKind)
     """The kinds of faults that may be injected."""
     link: Link = Link(loss=0.01, double=0.01, late=0.01)
-    """The baseline latency, loss and duplication of every network link."""
+    """The latency, packet loss and duplication of a network link that has no injected fault."""
     disk_s: tuple[float, float] | None = (0.0002, 0.002)
     """Minimum and maximum duration of a disk write in seconds, or None for instant writes."""
     files: float = 0.3

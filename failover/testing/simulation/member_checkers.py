@@ -27,10 +27,10 @@ CallerKey = tuple[MemberId, int, int] | tuple[MemberId, bytes]
 
 
 class OneHostSession:
-    """Checks that at most one member is host at any instant, and that hosting starts at most once per epoch.
+    """Checks that host sessions never overlap, and that each epoch has at most one host session.
 
-    A host session is one uninterrupted period as host. Each host decides by its own clock whether its session is
-    still active.
+    A host session is an uninterrupted period in which one member is the host. A session counts as active for as
+    long as the host considers it active by its own clock.
     """
 
     def __init__(self) -> None:
@@ -52,7 +52,8 @@ class OneHostSession:
     def run(self, tenures: Iterable[tuple[MemberId, Epoch]]) -> None:
         """Check that at most one host is active.
 
-        `tenures` lists the member and epoch of each host whose `Host` object accepts calls right now.
+        `tenures` has a `(member, epoch)` pair for each active host. A host is active if its `Host` object
+        currently accepts calls.
         """
         hosts = list(tenures)
         if len(hosts) > 1:
@@ -61,33 +62,40 @@ class OneHostSession:
 
 HEARTBEATS_KEPT = 4_000
 RELIED_ON = 0.9
-"""The fraction of a promise not to vote that the leader may rely on, measured in simulation time.
+"""The fraction of a promise's duration for which the leader relies on it, in simulation time.
 
-A leader relies on a promise of length P for 0.81 P on its own clock. That clock may run 10% slow, which makes 0.9
-P.
+When a member promises not to vote for P seconds, the leader relies on that for 0.81 * P seconds by its own clock.
+The leader's clock can run 10% slow, so this period can last 0.81 * P / 0.9 = 0.9 * P seconds of simulation time.
 """
 
 
 class PromisesKept:
-    """Checks that a member that has promised a leader not to vote neither votes nor campaigns meanwhile.
+    """Checks that members keep their promises not to vote.
 
-    Like the lease, a promise is measured from the moment the heartbeat was sent. It ends early if the leader of
-    that term or a later term announces that it has stopped, or if the leader dies and its watchdog reports the
-    crash.
+    In its response to a heartbeat, a member promises the leader that it will not campaign or vote for another
+    member for a given time. This checker counts that time from when the heartbeat was sent, as the leader's lease
+    does.
+
+    A promise ends early if its leader, or the leader of a later term, announces that it has stopped leading. It
+    also ends if the leader crashes and the leader's watchdog reports the crash.
     """
 
     def __init__(self) -> None:
         self._sent: dict[tuple[MemberId, Term, int], float] = {}
         """Send times of recent heartbeats, keyed by (leader, term, round)."""
         self._promised: dict[MemberId, dict[Release, float]] = {}
-        """For each member, the time until which each leader may rely on that member's promise not to vote."""
+        """Maps each member to its promises not to vote, as (leader, term) -> expiry in simulation time."""
         self._released_term = Term(0)
         self._led: dict[MemberId, Term] = {}
         self.kept = 0
         """Number of votes and vote requests that have passed this check."""
 
     def on_send(self, sender: MemberId, to: MemberId, message: Message, now: float) -> None:
-        """Inspect an outgoing message: record heartbeats, promises and resignations, and check votes."""
+        """Inspect an outgoing message.
+
+        Heartbeats, promises not to vote, and announcements that a leader has stepped down are recorded. Votes and
+        vote requests are checked against the recorded promises.
+        """
         match message:
             case Heartbeat():
                 self._led[sender] = message.term
@@ -104,7 +112,10 @@ class PromisesKept:
                 self._check_vote(sender, to, message.term, now)
 
     def on_exit_notice(self, member: MemberId) -> None:
-        """Record that a member has died and its watchdog has reported it, which ends all promises made to it."""
+        """Record that a watchdog has reported the crash of `member`.
+
+        Members that promised `member` not to vote are now free to vote again.
+        """
         self._released_term = max(self._released_term, self._led.get(member, Term(0)))
 
     def _record_promise(self, member: MemberId, holder: Release, message: HeartbeatResponse) -> None:
@@ -116,8 +127,9 @@ class PromisesKept:
     def _check_vote(self, member: MemberId, candidate: MemberId, term: Term, now: float) -> None:
         """Check that a vote or vote request does not break any of the member's promises not to vote.
 
-        A promise only forbids votes in terms later than that of its leader. A vote for an earlier or equal term,
-        which a slow disk write may have delayed until after that leader won, is harmless.
+        A promise to the leader of term T only forbids votes in terms after T. A vote in term T or earlier cannot
+        elect a newer leader, so it is harmless. A member can send such a vote late if a slow disk write delayed
+        it.
         """
         promised = self._promised.get(member, {})
         for holder, until in list(promised.items()):
@@ -199,7 +211,10 @@ class EventsInOrder:
         self._is_over = False
 
     def on_event(self, event: Event, epoch_now: Epoch | None) -> None:
-        """Check a newly queued event. `epoch_now` is the epoch in which the member is hosting, if any."""
+        """Check that `event` is allowed to follow the member's earlier events.
+
+        `epoch_now` is the member's current epoch as host, or None if the member is not the host.
+        """
         if self._is_over:
             raise Violation(f"{event} was emitted after Stopped")
         match event:

@@ -1,6 +1,7 @@
-"""Feeds the invariant checkers by hooking into each member's components and inspecting them after every step.
+"""Connects the simulated members to the invariant checkers.
 
-Only this module knows both the checkers and the members, so that neither depends on the other.
+The observer intercepts method calls inside each member, and inspects the member's state after every step. It
+passes what it sees to the checkers, so the members and the checkers need not depend on each other.
 """
 
 from __future__ import annotations
@@ -67,7 +68,7 @@ class Observer:
     # --- process start and exit ---
 
     def begins(self, process: MemberProcess, node: Components) -> None:
-        """Wrap methods of the member's components so that the checkers see their calls."""
+        """Start observing a new member, by wrapping its internal methods to report calls to the checkers."""
         loop, server, replica, me = node.loop, node.server, node.replica, node.context.me
         self._before(process, server, "begin", lambda term: self._becomes_host(process, node, term))
         self._after(process, server, "begin", lambda *_: self._has_become_host(process, node))
@@ -89,7 +90,10 @@ class Observer:
             self._restored(process, node, core_of(node).applied_index)
 
     def ends(self, process: MemberProcess) -> None:
-        """Stop tracking an exited process. If its watchdog reports the crash, promises made to it end early."""
+        """Stop observing a process that has exited.
+
+        If its watchdog reports a crash, the other members are released from their promises not to vote against it.
+        """
         self._host_sessions.pop(process, None)
         self._seen.pop(process, None)
         if process.sends_exit_notice and process.node is not None:
@@ -207,7 +211,10 @@ class Observer:
         self.check_single_host()
 
     def _proposed(self, process: MemberProcess, node: Components, index: LogIndex | None) -> None:
-        """Check that the host accepted a proposal only under a valid lease. `index` is None for a rejection."""
+        """Check that the host's lease was valid if the host accepted a proposed command.
+
+        `index` is the command's log index, or None if the host rejected the command.
+        """
         session = node.server.session
         if index is not None and session is not None and not session.is_running():
             raise Violation(f"{process.computer} accepted a command after its lease expired")

@@ -42,7 +42,10 @@ class Process:
         self.is_alive = True
         self.paused_until = self._busy_until = 0.0
         self.crash_countdown: int | None = None
-        """How many more datagrams or disk writes the process may issue before it crashes, or None for no limit."""
+        """Counts down with each datagram sent and each disk write; the process crashes when it runs out.
+
+        None means that no crash is scheduled.
+        """
         self._asleep_since: float | None = None
         self._calls: list[Callable[[], None]] = []
         """Callbacks that are deferred until the process resumes from a pause."""
@@ -71,7 +74,7 @@ class Process:
         return False
 
     def stop(self) -> None:
-        """Make `main` return soon. Called after the process has crashed."""
+        """Ask `main` to return. Called after a simulated crash, to clean up the process's tasks."""
         raise NotImplementedError
 
     def ended(self, error: BaseException | None) -> None:

@@ -21,7 +21,7 @@ SILENT_CRASHES = 0.4
 WITNESS_JOIN_PROBABILITY = 0.3
 """The probability that a joining member is a witness, in clusters that started with a witness.
 
-Most of these joins are refused, but some replace a witness that was removed.
+A cluster admits only one witness, so such a join succeeds only if the previous witness has been removed.
 """
 BUSY_S = (0.05, 0.1, 0.3, 1.0, 2.0, 10.0)
 """Possible durations, in seconds, for which application code blocks a member's event loop."""
@@ -190,7 +190,10 @@ class FaultSchedule:
         return self._send_to_all(EXIT_NOTICE_HEADER + self._rng.randbytes(32))
 
     def _send_to_all(self, datagram: bytes) -> bool:
-        """Send all computers a datagram that appears to come from the host, or from any member if none hosts."""
+        """Send a datagram to every computer, using the host's address as the source.
+
+        If there is no host, the address of a running member is used instead.
+        """
         if (source := self._host() or self._running()) is None:
             return False
         for computer in self._world.computers:
@@ -283,7 +286,7 @@ class FaultSchedule:
         return True
 
     def _full_disk(self) -> bool:
-        # Skip this fault if writes are instant, because then no simulated writer exists to retry a failed write.
+        # A full disk needs `SimulatedWriter`, which retries failed writes. It is not used when `disk_s` is None.
         if self._faults.disk_s is None:
             return False
         disk = self._any_computer().disk

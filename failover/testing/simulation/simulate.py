@@ -67,10 +67,14 @@ def simulate(
 ) -> Report:
     """Run an application on a simulated cluster, inject faults, and check the library's guarantees.
 
-    Each run uses virtual time and is fully determined by its seed. During the fault phase, processes crash, pause
-    and restart; links fail in one or both directions; disks stall, fill up, or lose unsynced writes in a crash;
-    clocks drift; and members join and leave. Then a quorum is restored, which must elect a host and converge, each
-    within a simulated minute. The first seed runs twice, to check that your code is deterministic.
+    Each run uses virtual time and is fully determined by its seed. The first seed runs twice, to check that your
+    code is deterministic.
+
+    A run starts with a fault phase. Processes crash, pause and restart, and network links fail in one or both
+    directions. Disks stall, fill up, or lose unsynced writes in a crash. Clocks drift, and members join and leave.
+
+    After the fault phase, all faults are removed from a quorum of the members. These healthy members must elect a
+    host within a simulated minute, and then reach the same state within another minute.
 
     Your code must use the `random.Random` passed to `play` for random numbers, wait with `trio.sleep`, and read
     time only from `host.time` and `context.time`. Threads and real sockets do not work in virtual time.
@@ -79,7 +83,7 @@ def simulate(
         machine: A callable that returns a new state machine, such as its class.
         serve: The server function. If None, the host proposes every request as it arrives.
         play: An async function that simulates one player. It receives the `Member` and a `random.Random`, and is
-            cancelled when the process exits. Any exception other than `Closed` is a violation.
+            cancelled when the process exits. If it raises any exception other than `Closed`, the run fails.
         check: Called with the state machine of each healthy member at the end of a run. It should raise an
             exception if the state is wrong.
         members: The initial number of members.
@@ -88,15 +92,15 @@ def simulate(
         seconds: Length of each run's fault phase, in virtual seconds.
         settings: The members' settings, as for `open_member`.
         faults: The faults to inject. If None, each seed gets its own random configuration.
-        trace: Called with one line of text for each event in the simulation, such as `print`.
+        trace: A function, such as `print`, that is called with one line of text for each event in the simulation.
 
     Returns:
         Statistics about the faults and events that the runs covered.
 
     Raises:
         Violation: The library or the application broke a guarantee. The message contains the seed, the last trace
-            lines, and a call that replays the run. In that call, `settings` and `faults` stand for the values that
-            you passed.
+            lines, and a call that replays the run. In that call, replace the names `settings` and `faults` with
+            the values that you passed.
 
     Example:
         >>> import failover.testing
@@ -154,7 +158,10 @@ def _replay(machine: object, seed: int, seconds: float, members: int, **options:
 
 @dataclass(frozen=True, slots=True)
 class _Named:
-    """A placeholder that prints as a variable name in the `simulate` call suggested for replaying a failure."""
+    """A placeholder for an argument that is shown by name instead of by value.
+
+    It is used to format the `simulate` call that replays a failed run.
+    """
 
     __name__: str
 

@@ -6,9 +6,11 @@ from collections.abc import Callable
 
 
 class SimulatedClock:
-    """The two clocks of a simulated process: the member's, which counts system sleep, and trio's, which does not.
+    """The two clocks of a simulated process: the member's clock and trio's clock.
 
-    Both run at the same rate, up to 10% fast or slow. Each new process gets a new origin, as after a reboot.
+    The member's clock keeps running while the computer sleeps, whereas trio's clock stops. Otherwise both run at
+    the same rate, which can be up to 10% fast or slow. Each new process starts with a different reading, as after
+    a reboot.
 
     Args:
         true_time: Returns the current simulation time.
@@ -35,7 +37,7 @@ class SimulatedClock:
     def true_time_at_trio(self, shown: float) -> float:
         """Return the simulation time at which trio's clock will read `shown` at its current rate.
 
-        The result is one nanosecond late, so that rounding errors cannot wake a process just before its deadline.
+        One nanosecond is added to the result, so that rounding errors cannot wake a process before its deadline.
         """
         return self._true_time() + max(0.0, shown - self.trio_now()) / self.rate + 1e-9
 
@@ -49,5 +51,8 @@ class SimulatedClock:
         self._trio_offset -= seconds * self.rate
 
     def jump_to_trio(self, shown: float) -> None:
-        """Advance both clocks until trio's clock reads `shown`, so that a crashed process exits without delay."""
+        """Move both clocks forward until trio's clock reads `shown`. No simulation time passes.
+
+        This lets a crashed process skip its remaining timeouts and exit immediately.
+        """
         self._jumped += max(0.0, shown - self.trio_now()) + 1e-9

@@ -1,8 +1,10 @@
 """A simulated disk that runs the real storage code and keeps its contents across process crashes.
 
-The disk is backed by a `MemoryStorage`, or by a `SqliteStorage` in a real file. With a file, a crash copies the
-database files without closing them, and the next process opens the copy, which exercises SQLite's recovery. A
-process accesses the disk through a `MountedStorage`, which rejects every call once that process has died.
+The disk is backed by a `MemoryStorage`, or by a `SqliteStorage` in a real file. To simulate a crash with SQLite,
+the disk copies the database files while they are still open. The next process opens the copy, which exercises
+SQLite's crash recovery.
+
+A process accesses the disk through a `MountedStorage`, which rejects every call once that process has died.
 """
 
 from __future__ import annotations
@@ -54,7 +56,7 @@ class DurableState:
             else:
                 self.entries.clear()
         elif self.snapshot is not None and meta.last_index < self.snapshot.last_index:
-            return  # a newer snapshot from another member is already stored
+            return  # ignore this snapshot, because a newer one has already arrived from another member
         self.snapshot = meta
 
     def holds(self, index: LogIndex, term: Term) -> bool:
@@ -102,13 +104,14 @@ class SimulatedDisk:
         return self._directory / f"{self._number}.db"
 
     def mount(self) -> MountedStorage:
-        """Open the storage for a new process, and verify that it contains exactly the durable data."""
+        """Open the storage for a new process, and check that it matches the reference model `durable`."""
         assert self._mounted is None, "the disk is already mounted by another process"
         real: Storage
         if self._memory is not None:
             real = self._memory
         else:
-            # After a crash, this path names a copy of the previous process's files.
+            # After a crash, `_path` points to a copy of the crashed process's file. Pass no computer id, so that
+            # the storage does not reject the file as a copy.
             real = SqliteStorage(self._path, machine=lambda: None)
             # Durability is simulated, so there is no need to wait for the real disk.
             real._connection().execute("PRAGMA synchronous = OFF")
@@ -159,7 +162,10 @@ class SimulatedDisk:
 
 
 class MountedStorage:
-    """A `Storage` that gives one process access to a simulated disk, and injects faults into real storage."""
+    """The `Storage` through which one process accesses a simulated disk.
+
+    It forwards calls to a real storage implementation, and injects faults.
+    """
 
     def __init__(self, disk: SimulatedDisk, real: Storage) -> None:
         self.real = real

@@ -1,4 +1,7 @@
-"""Simulated mDNS: each process receives the records that other processes publish, unless their link is cut."""
+"""Simulated mDNS discovery.
+
+Each published record reaches every process, except where the network link from the publisher is cut.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,10 @@ class SimulatedLan:
         self._network = network
 
     def open_for(self, computer: int) -> Callable[[str, Callable[[int], bytes]], SimulatedBoard]:
-        """Return the `Surroundings.open_board` function for a process on the given computer."""
+        """Return a function that opens a simulated mDNS endpoint on `computer`.
+
+        The function is used as `Surroundings.open_board`.
+        """
 
         def open_board(bind: str, entropy: Callable[[int], bytes]) -> SimulatedBoard:
             board = SimulatedBoard(self, computer)
@@ -50,7 +56,7 @@ class SimulatedBoard:
         self._lan = lan
 
     def post(self, note: TxtRecord) -> None:
-        """Publish a record to every endpoint on the LAN."""
+        """Publish an mDNS TXT record to all processes on the simulated LAN."""
         self.note = note
         self._lan.posted += 1
         for reader in self._lan.boards:

@@ -122,14 +122,18 @@ class Network:
             self.carried += 1
             deliver: Action = partial(self._arrive, data, sender.public_address, target)
             if link.profile:
-                # Apply the random delay before the datagram crosses the computers' access links. If it came
-                # afterward, it would reorder the burst of datagrams that an access link releases after a stall.
+                # Each computer has an access link (its own connection to the network), which can stall and then
+                # release its queued datagrams in order. Apply the random delay before the access links, because a
+                # delay after them would shuffle those datagrams.
                 deliver = partial(self._cross, receiver.computer, link.profile, "received", deliver)
                 deliver = partial(self._cross, sender.computer, link.profile, "sent", deliver)
             self._time.after(delay, deliver)
 
     def _cross(self, computer: int, profile: str, direction: Direction, then: Action) -> None:
-        """Pass a datagram through a computer's access link, and call `then` when it comes out the other side."""
+        """Pass a datagram through a computer's access link, its own connection to the network.
+
+        Calls `then` after the link's delay, unless the link drops the datagram.
+        """
         key = (computer, profile)
         if key not in self._access_links:
             self._access_links[key] = AccessLink(find_profile(profile), f"{self._seed} {computer}", 0.0)

@@ -1,7 +1,7 @@
 """Performs a simulated process's disk writes in virtual time, in place of the real storage thread.
 
-Queued writes are batched into one transaction. The disk may be slow, stalled or full. A crash keeps a random
-prefix of the batch in progress and loses the rest.
+Queued writes are batched into one transaction. The disk can be slow, stalled or full. If the process crashes
+during a batch, only the first n writes of the batch are kept, where n is random.
 """
 
 from __future__ import annotations
@@ -72,7 +72,10 @@ class SimulatedWriter:
         self._is_dead = True
 
     def crash(self) -> None:
-        """Simulate a crash: persist a random part of the work in progress. Must be called inside the trio run."""
+        """Simulate a crash, in which only a random part of the work in progress reaches the disk.
+
+        Call this only from inside the process's trio run.
+        """
         if self._is_dead:
             return
         self._is_dead = True
@@ -148,7 +151,7 @@ class SimulatedWriter:
         self._end_after(RETRY_S)
 
         def tell() -> None:
-            self._idle.set()  # wake `close`, which must not wait for a full disk to recover
+            self._idle.set()  # wake `close`, so that it does not wait until the full disk has space again
             self._on_storage_error(why)
 
         self._call(tell)

@@ -1,8 +1,9 @@
-"""One seeded simulation run: a fault phase that tests safety, then a recovery phase that tests liveness.
+"""One simulation run: a fault phase that tests safety, then a recovery phase that tests liveness.
 
-In the recovery phase, a randomly chosen quorum is healed, and the other members may get a permanent fault: powered
-off, disconnected in one or both directions, or a full or stalled disk. The quorum must elect a host, serve
-requests and converge within a time limit.
+The recovery phase removes all faults from a randomly chosen quorum of members. Each of the remaining members might
+get a permanent fault: its computer is powered off, its network fails in one or both directions, or its disk is
+full or stalled. Within a time limit, the healthy quorum must elect a host, serve requests and reach the same
+state.
 """
 
 from __future__ import annotations
@@ -35,7 +36,8 @@ FAULT_PHASE_S = 30.0
 ELECTION_LIMIT_S = 60.0
 """Time limit for electing a host in the recovery phase.
 
-It allows for handshake retries, which are up to 5 s apart, or 30 s for peers that are considered failed.
+The limit is long because members may have to reconnect first. They retry a handshake after up to 5 s, or after up
+to 30 s if they consider the peer failed.
 """
 CONVERGENCE_LIMIT_S = 60.0
 RETRY_DELAY_S = 0.2
@@ -71,11 +73,12 @@ class ClusterTrial:
 
     Args:
         seed: Determines every random choice in the run.
-        program: The application to run. If None, the example game runs and its history is checked for
+        program: The application to run. If None, the example game runs, and its history is checked for
             linearizability.
-        members: The initial number of members, or None to choose it at random.
+        members: The initial number of members, or None to choose the number at random.
         faults: The faults to inject, or None for a random configuration.
-        witness: Whether to add a witness. If None, runs of the example game choose at random.
+        witness: Whether to add a witness. None means a random choice for the example game, and no witness for any
+            other program.
         stormy_s: Length of the fault phase in simulated seconds.
         settle: Called with the simulated cluster at the end of the run, for final checks.
         trace: Called with one line of text for each event in the simulation.
@@ -199,7 +202,8 @@ class ClusterTrial:
         match sickness:
             case "off":
                 computer.crash(silently=True)
-            # A full disk needs the simulated writer, which retries failed writes. Instant writes do not use it.
+            # A full disk needs `SimulatedWriter`, which retries failed writes. It is not used when `disk_s` is
+            # None.
             case "disk full" if computer.disk_s is not None:
                 computer.disk.is_full = True
             case "disk hangs":
@@ -210,7 +214,10 @@ class ClusterTrial:
             world.network.cut.update((other, computer.number) for other in others)
 
     def _choose(self) -> list[Computer]:
-        """Choose a random set of computers that, by Raft's guarantees, is able to elect a leader on its own."""
+        """Choose a random set of computers that can elect a leader without any other computer.
+
+        The set must be a quorum of the committed membership, and also of the newest membership in its own logs.
+        """
         world, rng = self.simulation, random.Random(f"stack healthy {self._seed}")
         committed = world.observer.one_history.membership
         assert committed is not None
@@ -222,17 +229,21 @@ class ClusterTrial:
         return members
 
     def _has_host(self, healthy: list[Computer]) -> bool:
-        if self.simulation.observer.host() is not None:  # the host may also be one of the faulty members
+        if self.simulation.observer.host() is not None:  # any host counts, even one that is not in `healthy`
             return True
         if not is_quorum(reachable_members(healthy), newest_membership(healthy)):
-            # Stop waiting for a host, because the healthy computers are no longer a quorum. This happens if a
-            # learner was promoted just before it was disconnected, or if a faulty member's vote became necessary.
+            # The healthy computers are no longer a quorum, so stop waiting for a host. This happens if a learner
+            # became a voter just before it was disconnected. It also happens if the quorum now needs the vote of a
+            # faulty member.
             self.simulation.happened["quorum moved away"] += 1
             return True
         return False
 
     def _agree(self, healthy: list[Computer]) -> float:
-        """Wait until every healthy member has completed a request and applied all committed entries."""
+        """Wait until each healthy member has completed one request and has applied all committed entries.
+
+        Returns the elapsed time in simulated seconds.
+        """
         world = self.simulation
         asked: set[MemberProcess] = set()
         answered: set[MemberProcess] = set()
@@ -290,7 +301,11 @@ def draws_witness(seed: int, players: int) -> bool:
 RACE = Timing(
     heartbeat_s=0.1, promise_s=1.0, promise_ceiling_first_s=1.0, margin_s=0.002, stagger_s=0.002,
 )  # fmt: skip
-"""Timing with fast elections and long leases, so that any vote that breaks a promise produces two hosts."""
+"""Timing settings with fast elections and long leases, chosen to expose broken promises.
+
+If a member votes after promising not to, a new host is elected while the old host's lease is still valid. The
+checkers then find two hosts.
+"""
 
 
 def draw_settings(rng: random.Random, link: Link) -> Settings:
@@ -315,28 +330,33 @@ def applied(computer: Computer) -> int:
 
 
 def reachable_members(healthy: list[Computer]) -> list[Computer]:
-    """Return the healthy computers that are still members and can reach at least one of the others.
+    """Return the healthy computers that are still members and can reach another healthy member.
 
-    A member that changes its address while disconnected, and returns after all the peers that it knew have left,
-    can neither find the cluster nor be found. It needs a new ticket.
+    Even a healthy member can be unreachable. Suppose that its address changes while it is disconnected, and all
+    the peers that it knew leave in the meantime. Then neither side knows the other's address, and the member needs
+    a new ticket.
     """
     present = [computer for computer in healthy if not computer.is_gone]
     return [one for one in present if len(present) == 1 or any(can_connect(one, other) for other in present)]
 
 
 def can_connect(one: Computer, other: Computer) -> bool:
-    """Return True if both computers consider each other members and at least one knows the other's address."""
+    """Return True if two computers can connect to each other.
+
+    Each must regard the other as a member of the cluster, and at least one must know the other's address.
+    """
     here, there = addresses(one, other), addresses(other, one)
     return one is not other and bool(here and there) and (other.address in here or one.address in there)
 
 
 def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
-    """Return the addresses that `one` knows for `other`, or () if it does not consider `other` a member.
+    """Return the addresses that `one` knows for `other`.
 
-    For a known member, the result is never empty, but it may contain None.
+    The result is empty only if `one` does not regard `other` as a member. An element is None if `one` has no
+    active route to `other`.
     """
     if one.process is None or one.process.node is None or other.member is None:
-        return (other.address,)  # the member is still opening, so assume that it will find its peer
+        return (other.address,)  # a member has not started yet; assume that `one` will learn the right address
     peer = one.process.node.engine._peers._members.get(other.member)
     noted = [
         info.parsed_addresses() for info in one.process.node.startup.known.members if info.member == other.member
@@ -348,7 +368,10 @@ def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
 
 
 def log_end(computer: Computer) -> LogEnd:
-    """Return the end of the computer's log, from its running process or else from its disk."""
+    """Return the last term, last index and latest membership of the computer's Raft log.
+
+    The values come from the running process if there is one, and otherwise from the disk.
+    """
     process, disk = computer.process, computer.disk.durable
     if process is not None and process.node is not None:
         log = core_of(process.node).log

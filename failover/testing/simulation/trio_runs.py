@@ -1,15 +1,16 @@
-"""Runs several manually stepped trio runs in one thread. This is the only module that uses trio's private API.
+"""Runs several trio event loops ("runs") in one thread, and lets the simulation step each one.
 
 Each simulated process is a separate trio run in guest mode, with the simulation as its host loop. trio's public
-API does not support this, so the module relies on these internals (checked with trio 0.27 to 0.35):
+API allows only one run per thread, so this module uses trio's private API. No other module does. The following
+internals are used (checked with trio 0.27 to 0.35):
 
-- `GLOBAL_RUN_CONTEXT`, where trio stores a thread's current run, is swapped in around each step.
-- The async generator hooks, which trio installs once per run, are swapped in the same way.
-- `_ALLOW_DETERMINISTIC_SCHEDULING` and `_r` make the order of runnable tasks depend only on a seed. Hypothesis
-  uses them too.
+- `GLOBAL_RUN_CONTEXT` holds the thread's current run. It is set before each step and restored afterward.
+- The async generator hooks, which trio installs once per run, are set and restored in the same way.
+- `_ALLOW_DETERMINISTIC_SCHEDULING` and `_r` make the order of runnable tasks depend only on a seed. The Hypothesis
+  library uses the same two variables.
 
-No threads are started and nothing sleeps. Whenever trio asks its clock how long to sleep, the clock returns zero
-and records that the run is idle until its next deadline.
+The runs start no threads and never sleep in real time. Whenever trio asks its clock how long to sleep, the clock
+returns zero and records that the run is idle until its next deadline.
 """
 
 from __future__ import annotations
@@ -51,9 +52,9 @@ def check_trio() -> None:
 
 @contextmanager
 def deterministic_runs(rng: Random) -> Iterator[Callable[[], bool]]:
-    """Prepare this thread to run trio in guest mode with a seeded task order.
+    """Prepare this thread for simulated trio runs, whose tasks are scheduled in an order set by `rng`.
 
-    Yields a function that returns True once Ctrl+C has been pressed.
+    The context manager yields a function that returns True once Ctrl+C has been pressed.
     """
     check_trio()
     context = trio_run.GLOBAL_RUN_CONTEXT.__dict__
@@ -107,7 +108,7 @@ class _GuestClock(trio.abc.Clock):
 
 
 class _Inside:
-    """A context manager that makes one simulated process's trio run the current run of this thread."""
+    """A context manager in which trio calls act on the event loop of one simulated process."""
 
     __slots__ = ("_before", "_hooks", "_runner")
 
@@ -146,8 +147,8 @@ class SteppedRun:
             clock=self._clock,
         )
         self._runner = trio_run.GLOBAL_RUN_CONTEXT.runner
-        # Store the hooks as a plain tuple. They are returned as a struct sequence, and CPython 3.11's garbage
-        # collector cannot free reference cycles that pass through one.
+        # Convert the hooks to a plain tuple to avoid a memory leak. `get_asyncgen_hooks` returns a struct
+        # sequence, and CPython 3.11 cannot collect a reference cycle that contains a struct sequence.
         self._hooks = tuple(sys.get_asyncgen_hooks())
         trio_run.GLOBAL_RUN_CONTEXT.__dict__.clear()
         sys.set_asyncgen_hooks(*hooks)
@@ -178,8 +179,8 @@ class SteppedRun:
                 self._clock.is_idle = False
                 assert self._tick is not None
                 self._tick()
-                # Stop only when trio's internal callback queue is empty too. trio uses that queue even during
-                # shutdown, so a run whose tasks are all waiting may still have work to do.
+                # The run is idle only if all tasks are waiting and trio's internal callback queue is empty. The
+                # queue can hold work while all tasks are waiting, even during shutdown.
                 if self.outcome is not None or (self._clock.is_idle and not self._runner.entry_queue.size()):
                     return
         raise Stuck(f"a task is in a busy loop: {STEPS_MAX} steps without virtual time advancing")

@@ -20,7 +20,10 @@ from failover.testing.simulation.virtual_time import VirtualTime
 
 TRACE_KEPT = 60
 Play = Callable[[Member, random.Random], Awaitable[None]]
-"""Simulates one player for the lifetime of a process, by sending requests and reading the state."""
+"""An async function that simulates one player, by sending requests and reading the state.
+
+It is called once in each process, and is canceled when that process exits.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,7 +70,7 @@ class World:
         self.dns_lookups: Counter[str] = Counter()
         """Number of DNS lookups for each host name."""
         self.exit_notices: list[bytes] = []
-        """Every crash report (exit notice) sent by a watchdog, recorded so that it can be replayed as a fault."""
+        """All crash reports that watchdogs have sent. The `REPLAY_EXIT_NOTICE` fault resends them."""
         self.last_lines: deque[str] = deque(maxlen=TRACE_KEPT)
         self.is_interrupted: Callable[[], bool] = lambda: False
         """Returns True once Ctrl+C has been pressed."""
@@ -87,9 +90,10 @@ class World:
 
     @contextmanager
     def capture_violations(self) -> Iterator[None]:
-        """Capture an exception from a checker running inside a process, so that the process cannot catch it.
+        """Catch and save any exception that a checker raises in the `with` block.
 
-        `check` raises the exception later, outside the process.
+        Checkers run inside simulated processes, where the code under test could swallow the exception.
+        `World.check` raises the saved exception later, outside the process.
         """
         try:
             yield
