@@ -137,8 +137,9 @@ class PromisesKept:
                 del promised[holder]
             elif holder.leader != candidate and self._released_term < holder.term < term:
                 raise Violation(
-                    f"{member.hex()[:8]} supported candidate {candidate.hex()[:8]} at {now:.6f}, but its "
-                    f"promise to {holder.leader.hex()[:8]} in term {holder.term} lasts until {until:.6f}"
+                    f"{member.hex()[:8]} supported candidate {candidate.hex()[:8]} at time {now:.6f}, but "
+                    f"its promise to leader {holder.leader.hex()[:8]} (term {holder.term}) forbids voting "
+                    f"until time {until:.6f}"
                 )
         self.kept += 1
 
@@ -172,7 +173,10 @@ class ExactlyOnce:
         if which not in self._reply:
             raise Violation(f"request {_format_key(which)} received a reply but was never applied")
         if self._reply[which] != reply:
-            raise Violation(f"request {_format_key(which)} received {reply!r}, expected {self._reply[which]!r}")
+            raise Violation(
+                f"request {_format_key(which)} received {reply!r}, expected the state machine's reply "
+                f"{self._reply[which]!r}"
+            )
 
 
 def _request_key(member: MemberId, session: int, number: int, key: bytes | None) -> CallerKey:
@@ -222,13 +226,18 @@ class EventsInOrder:
                 if self._running is not None:
                     raise Violation(f"{event} was emitted before StopHost for {self._running}")
                 if self._last is not None and event.epoch.term <= self._last.term:
-                    raise Violation(f"{event} was emitted after {self._last}, but terms must increase")
+                    raise Violation(
+                        f"{event} was emitted, but its term is not higher than that of the previous epoch, "
+                        f"{self._last}"
+                    )
                 self._running = self._last = event.epoch
             case StopHost():
                 if self._running != event.epoch:
                     raise Violation(f"{event} does not match the active epoch {self._running}")
                 if epoch_now is not None:
-                    raise Violation(f"{event} was emitted while Host methods still accept calls")
+                    raise Violation(
+                        f"{event} was emitted too early: the methods of the Host object still accept calls"
+                    )
                 self._running = None
             case Stopped():
                 if self._running is not None:

@@ -153,7 +153,10 @@ class Observer:
             log.base_index <= log.snapshot_index <= core.applied_index <= core.commit_index <= log.last_index
             or (log.base_index == 0 and log.snapshot_index == 0)
         ):
-            raise Violation(f"indexes out of order: {process.computer.describe()}")
+            raise Violation(
+                "a member's snapshot, applied, commit and last log indexes are out of order: "
+                f"{process.computer.describe()}"
+            )
         if core.role is Role.LEADER:
             self._leads(node)
         line = f"{self.world.time.now:.9f} {process.computer} {self._seen[process]} {core.role.value}"

@@ -158,7 +158,7 @@ class SimulatedDisk:
             or found.snapshot != disk.snapshot
             or [(entry.index, entry.term, entry.command) for entry in found.entries] != entries
         ):
-            raise Violation(f"the storage loaded {found}, but the durable state was {disk}")
+            raise Violation(f"the storage loaded {found}, but the reference model of the disk contains {disk}")
 
 
 class MountedStorage:
