@@ -117,7 +117,9 @@ class Game:
         If the player is typing in a text field and the new screen has a field with the same name, the text and the
         focus carry over.
         """
-        self.browser.stop()  # only the menu needs LAN discovery, and it restarts discovery itself
+        # Only the menu needs to search for games on the local network. If the new screen is the menu, it restarts
+        # the search.
+        self.browser.stop()
         typed = self.top.fields.get(self.focus)
         self.screen, self.overlays, self.hover = screen, [], ""
         if typed is not None and self.focus in screen.fields:
@@ -200,7 +202,7 @@ class Game:
 
     @property
     def top(self) -> Screen:
-        """The topmost overlay, or the current screen if no overlay is open. It receives all input."""
+        """The screen that receives all input: the topmost overlay, or else the current screen."""
         return self.overlays[-1] if self.overlays else self.screen
 
     @property
@@ -277,7 +279,7 @@ class Game:
         return page
 
     def _write_toasts(self, page: Page) -> None:
-        """Draw the toasts near the bottom of the window. If an overlay is open, they go lower to avoid it."""
+        """Draw the toasts near the bottom of the window, or at the very bottom if an overlay is open."""
         page.base = TOAST_LAYERS
         y = page.frame_context.height - (8.0 if self.overlays else 132.0)
         for message, _ in reversed(self._toasts):
@@ -324,9 +326,10 @@ class Game:
             field.type(text)
 
     def released(self) -> None:
-        """Handle a key release by accepting typed text again, which a keyboard shortcut may have suppressed.
+        """Handle a key release: stop suppressing typed text.
 
-        The next key press would be too late for this, because on macOS the text arrives before the key press
+        After a keyboard shortcut, text is suppressed so that the shortcut's character is not typed into a field.
+        The suppression cannot last until the next key press event, because macOS delivers a key's text before that
         event.
         """
         self._suppress_text = False
@@ -336,7 +339,9 @@ class Game:
         cards = len(self.overlays)
         self._take_key(key, shift=shift, control=control)
         if len(self.overlays) > cards:
-            self.shows_focus = True  # highlight the overlay's default button, so that Enter activates it
+            # The key opened an overlay. Highlight the overlay's default button, because Enter activates only a
+            # highlighted button.
+            self.shows_focus = True
 
     def _take_key(self, key: str, *, shift: bool, control: bool) -> None:
         field = self.top.fields.get(self.focus)
@@ -346,7 +351,8 @@ class Game:
         elif key == "escape":
             self._escape()
         elif field is not None and key in _EDITING:
-            pass  # `edit` handles editing keys, because it also receives key repeats
+            # Editing keys are handled by `edit`, which unlike this method is also called when a held key repeats.
+            pass
         elif field is not None and key == "enter":
             self.top.enter(self.focus)
         elif key == "tab":

@@ -1,16 +1,17 @@
 """A pyglet window that supports dead keys, the compose key and input methods on X11.
 
-pyglet passes every key to an input method, but four problems keep that from working. This module fixes them:
+pyglet's own support for X11 input methods has four problems, which this module fixes:
 
-- pyglet attaches the input method to the top-level window, but key events arrive at its child window (the view).
-- pyglet uses Xlib's built-in input method, which handles dead keys, and ignores the user's own input method, such
-  as IBus or Fcitx.
+- pyglet attaches the input method to the top-level window, but key events arrive at a child window, which pyglet
+  calls the view.
+- pyglet always uses Xlib's built-in input method, which handles dead keys. The user's own input method, such as
+  IBus or Fcitx, is ignored.
 - When the window is recreated for full-screen mode, the input method stays attached to the old window.
 - pyglet expects single characters, and raises TypeError when a whole word is entered at once, as in Chinese.
 
-The input method receives keys only while a text field has focus, because all other keys are game shortcuts.
+The input method receives keys only while a text field has focus. At all other times, keys are game shortcuts.
 
-Windows and macOS deliver composed characters natively (`WM_CHAR`, `NSTextView`).
+Windows and macOS need no fix, because they deliver composed characters natively (`WM_CHAR`, `NSTextView`).
 """
 
 from __future__ import annotations
@@ -31,11 +32,15 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
     """A `pyglet.window.Window` with X11 input method support. Other platforms are unaffected."""
 
     _is_typing: bool | None = None
-    """Whether the X input context was last given focus, or None if that is unknown and must be set again."""
+    """True if the input method is enabled, and False if it is disabled.
+
+    None if the state is unknown. The next call to `set_text_input` then sets it again.
+    """
     _built_in: Any = None
     """The input context of Xlib's built-in input method.
 
-    It replaces the user's input method if that is unavailable, so pyglet's `_x_ic` always has a valid context.
+    The window falls back to this context if the user's input method is unavailable. pyglet's `_x_ic` attribute
+    therefore always holds a valid context.
     """
     _destroy_callback: Any = None
 
@@ -48,7 +53,7 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
                 (xlib.XSetICFocus if wanted else xlib.XUnsetICFocus)(context)
 
     def on_activate(self) -> None:
-        """Mark the X input context's focus as unknown, because pyglet changes it when the window is activated."""
+        """Forget whether the input method is enabled, because pyglet changes that state on activation."""
         self._is_typing = None
 
     def _create(self) -> None:
@@ -56,8 +61,8 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
             super()._create()
             return
         xlib = _xlib()
-        # The window is being recreated. Destroy the old input contexts, because pyglet creates a context for the
-        # new window only if none exists.
+        # If the window is being recreated, destroy the old window's input contexts. As long as an old context
+        # exists, pyglet does not create one for the new window.
         if self._window is None and self._x_ic:
             if self._x_ic is not self._built_in:
                 xlib.XDestroyIC(self._x_ic)
@@ -80,8 +85,8 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
         method = xlib.XOpenIM(self.display._display, None, None, None)
         if not method:
             return None
-        # Xlib frees the input context when the input method's process exits. This callback then switches to the
-        # built-in input method.
+        # If the process of the user's input method exits, Xlib frees the input context. Register a callback that
+        # switches to Xlib's built-in input method when that happens.
         self._destroy_callback = xlib.XIMCallback(None, xlib.XIMProc(lambda *_: self._use_built_in()))
         xlib.XSetIMValues(method, b"destroyCallback", ctypes.byref(self._destroy_callback), None)
         style = xlib.XIMPreeditNothing | xlib.XIMStatusNothing
@@ -98,8 +103,9 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
         with keycode 0.
         """
         xlib, letters, symbol = _xlib(), ctypes.create_string_buffer(TEXT_SIZE_MAX), ctypes.c_ulong()
-        # Name the child window (the view) explicitly. The input method is attached to the view, but key events
-        # arrive at the parent window while the mouse pointer is outside the window.
+        # The input method is attached to the view, which is pyglet's child window. While the mouse pointer is
+        # outside the window, key events arrive at the parent window instead. Pass the view explicitly, so that the
+        # input method receives those events too.
         if xlib.XFilterEvent(event, self._view):
             return None, None
         if event.type == xlib.KeyPress and self._x_ic:

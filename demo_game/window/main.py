@@ -76,7 +76,7 @@ class WindowOptions:
     opener: Opener
     saved: Saved
     first: Callable[[Game], None]
-    """Called at startup to open the first screen. If it does not open one, the window shows the menu."""
+    """A function that is called at startup and can open the first screen. The default screen is the menu."""
     size: tuple[int, int] = SIZE
     sound: bool = True
     dev: bool = False
@@ -118,7 +118,9 @@ class GameWindow(TypingWindow):
         self.game.show(Menu(self.game))
         options.first(self.game)
         self.set_visible(True)
-        if options.place is not None:  # X11 window managers choose their own position when a window is first shown
+        # Set the position after showing the window. An X11 window manager chooses its own position when a window
+        # is first shown.
+        if options.place is not None:
             self.set_location(*options.place)
         self._fit()
 
@@ -145,23 +147,28 @@ class GameWindow(TypingWindow):
     def on_wake(self) -> None:
         """Check the game for changes after a background event, and redraw without waiting for the timer."""
         self._awake = False
-        if (
-            self._close_requested
-        ):  # with slow drawing, constant wake events could starve the timer that would close the window
+        # Handle a close request now instead of waiting for the timer. When drawing is slow, a steady stream of
+        # wake events can keep the timer from firing.
+        if self._close_requested:
             self.on_poll_timer(0.0)
         elif self.context is not None and self.poll():
             self._show()
 
     def on_poll_timer(self, _: float) -> None:
-        """Handle the periodic timer: close or toggle full screen if requested, or else check for changes."""
+        """Handle a tick of the periodic timer.
+
+        A pending request to close the window or to toggle full screen comes first. If there is no such request,
+        check the game for changes.
+        """
         if self._close_requested:
             self._close_requested = False
             self.close()
         elif self.context is None:
             return  # the window has been closed
         elif self.game.saved.settings.fullscreen != self.fullscreen:
-            # Full screen is toggled here rather than in the key handler. On X11, toggling creates a new window,
-            # which would miss the key release and then treat the next key press as an auto-repeat.
+            # Toggle full screen here rather than in the key handler. On X11, toggling creates a new window. If
+            # that happened while the key was down, the new window would miss the key's release. It would then
+            # mistake the next press of that key for an auto-repeat.
             self._change_fullscreen()
             getattr(self, "pressed_keys", set()).clear()
         elif self.poll() or (self._shots is not None and self._shots.wanted()):
@@ -376,9 +383,10 @@ class GameWindow(TypingWindow):
 
     def _after_input(self) -> None:
         if self.context is None:
-            return  # the input closed the window
+            return  # the window was closed in response to this key press or click
         self.poll()
-        # Delay the redraw briefly, so that a fast reply from the host appears in the same frame as the input.
+        # The input may have sent a move to the host. Delay the redraw briefly, so that the next frame can already
+        # show the result if the host replies quickly.
         self._show(REPLY_WAIT_S)
 
     def on_close(self) -> None:
@@ -398,9 +406,8 @@ def run(options: WindowOptions) -> None:
     if settings.fullscreen:
         window.set_fullscreen(True)
     try:
-        # Passing None makes pyglet redraw only on demand, rather than at 60 Hz. macOS gets a real interval,
-        # because on some Macs pyglet builds a timer from this value, and None would make that timer fire
-        # continuously.
+        # With an interval of None, pyglet redraws only on demand rather than at 60 Hz. Do not pass None on macOS:
+        # on some Macs, pyglet builds a timer from the interval, and with None that timer fires continuously.
         pyglet.app.run(FRAME_S if sys.platform == "darwin" else None)
     finally:
         window.game.close()

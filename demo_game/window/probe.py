@@ -1,6 +1,6 @@
 """Writes a JSON description of each frame, so that tests can observe the window from another process.
 
-This is off by default.
+Nothing is written unless `WindowOptions.probe` names a file.
 """
 
 from __future__ import annotations
@@ -37,14 +37,17 @@ class Probe:
         self._frames = 0
         self._input: tuple[float, Table | None] | None = None
         self._answers: deque[float] = deque(maxlen=ANSWERS_KEPT)
-        """Recent input latencies: milliseconds from an input to the first frame with an updated game state."""
+        """Recent input latencies, in milliseconds.
+
+        Each is the time from a key press or click until the first frame that showed a changed game state.
+        """
 
     def record_input(self, game: Game) -> None:
-        """Record the time of a key press or click."""
+        """Record when a key press or click happened, so that its latency can be measured."""
         self._input = time.perf_counter(), game.link.table if game.link is not None else None
 
     def write(self, game: Game, page: Page, painter: Painter, size: tuple[int, int], drawn_s: float) -> None:
-        """Replace the probe file with a description of the frame that was just drawn.
+        """Write a description of the frame that was just drawn, overwriting that of the previous frame.
 
         Args:
             game: The window's game.

@@ -57,11 +57,14 @@ class LaunchOptions:
     ticket: str | None = None
     replay: Path | None = None
     data: Path | None = None
-    """The data folder given on the command line. The window resumes any game in it and stores new ones there."""
-    auto: Path | None = None
-    """A separate folder for the settings and the game list when the window plays automatically.
+    """The data folder from the command line.
 
-    This keeps the player's own settings and game list unchanged.
+    If the folder contains a game, the window resumes that game. New games are also stored in this folder.
+    """
+    auto: Path | None = None
+    """The folder that holds the settings and the list of saved games during autoplay.
+
+    Autoplay uses a separate folder so that it does not change the player's own settings and saved games.
     """
 
     @property
@@ -91,9 +94,9 @@ def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: s
     Args:
         display: The display options.
         first: What to open first.
-        table: A function that is called when the first game is opened. It returns the `SessionConfig` that serves
-            as the template for all games, and the commands that set up the first game's lobby. Choices in the menu
-            override the template's ticket and folder.
+        table: A function that is called when the first game is opened. It returns a `SessionConfig` and the
+            commands that set up the first game's lobby. Every game uses a copy of that `SessionConfig`, with the
+            ticket and folder that the player chose in the menu.
         named: The player's name from the command line, or None to use the saved name.
     """
     try:
@@ -148,7 +151,8 @@ class _Opener:
         setup_commands: tuple[Command, ...] = ()
         if self._template is None:
             self._template, setup_commands = self._table()
-        # Reuse the initial data folder until it holds a game, so that failed joins do not each create a folder.
+        # Create a new data folder only if the initial one already holds a game. Otherwise, every failed attempt to
+        # join would leave another folder behind.
         first = self._template.data
         data = folder or (new_data_folder(self._named) if has_game(first) else first)
         creates = ticket is None and folder is None

@@ -1,9 +1,11 @@
 """`Page`, the display list for one frame, and the widgets that screens add to it.
 
-Layers are drawn from bottom to top. Within a layer, meshes are drawn first, in no particular order, and then text.
-An item that covers another therefore needs a higher layer: cards use layer 0, rows 1, buttons and badges 2, and
-their labels 3. Every line of text has a maximum width, called `room`. Longer text is truncated with an ellipsis,
-and a test checks the rendered widths against that limit.
+Layers are drawn from bottom to top. Within a layer, meshes are drawn in no particular order, and text is drawn
+after the meshes. To cover another item, an item must therefore be on a higher layer. Cards use layer 0, rows use
+layer 1, buttons and badges use layer 2, and their labels use layer 3.
+
+Every line of text has a maximum width, called `room`. Longer text is truncated with an ellipsis. A test checks
+that no rendered line exceeds its maximum width.
 """
 
 from __future__ import annotations
@@ -59,7 +61,10 @@ class Box:
         return self.x + self.width / 2, self.y + self.height / 2
 
     def inset(self, by: float, down: float | None = None) -> Box:
-        """Return the box shrunk by `by` on every side, or by `down` at the top and bottom if that is given."""
+        """Return a smaller box, with every edge moved inward by the distance `by`.
+
+        If `down` is given, the top and bottom edges move by `down` instead.
+        """
         down = by if down is None else down
         return Box(self.x + by, self.y + down, self.width - 2 * by, self.height - 2 * down)
 
@@ -284,7 +289,8 @@ class Page:
         ground = {"main": LEAF, "quiet": ROW, "danger": (128, 44, 40), "on": (30, 84, 122)}[kind]
         letters, small = (TEXT, QUIET) if kind == "quiet" else (WHITE, WHITE)
         if not enabled:
-            # The second line stays bright, because it explains why the button is disabled.
+            # Dim the button, but keep its second line of text bright. That line explains why the button is
+            # disabled.
             ground, letters, small = mixed(ROW, CARD, 50), QUIET, TEXT
         elif self.target(name, box):
             ground = mixed(ground, (255, 255, 255), 14)

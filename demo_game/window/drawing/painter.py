@@ -74,9 +74,9 @@ class Painter:
         return fonts.width_px(text, size * self.scale, bold) / self.scale
 
     def resize(self, width: float, height: float, scale: float) -> None:
-        """Set the size of the layout area, and the scale that converts its units to pixels.
+        """Set the size of the page in page units, and the number of pixels per page unit (`scale`).
 
-        If either has changed, all text labels are discarded so that the next frame rebuilds them at the new size.
+        If the size or the scale has changed, all text labels are discarded. The next frame rebuilds them.
         """
         if (width, height, scale) != self._size:
             self._size, self.scale = (width, height, scale), scale
@@ -114,7 +114,7 @@ class Painter:
                 colors=("Bn", mesh.inks),
             )
         _, height, scale = self._size
-        # Load the font before pyglet does, so that its fallback fonts are attached.
+        # `fonts.load` attaches fallback fonts to the font. Call it first, so that the label can use the fallbacks.
         fonts.load(item.size * scale, item.bold)
         return pyglet.text.Label(
             displayed(item.text),

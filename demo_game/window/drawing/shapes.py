@@ -1,8 +1,11 @@
 """Builds meshes of colored triangles.
 
-The functions are pure and cached, so equal shapes are the same object. Lengths are in page units, which are the
-pixels of a 1280x720 window, and the y axis points down. The window has no multisampling, so edges are antialiased
-by fading them out over about one pixel (`FEATHER`). Colors include an alpha from 0 to 255.
+The functions are pure and cached, so two calls with the same arguments return the same object.
+
+Lengths are in page units. One page unit is one pixel when the window measures 1280x720. The y axis points down.
+Colors include an alpha value from 0 to 255.
+
+The window has no multisampling, so each edge is antialiased by fading it out over about one pixel (`FEATHER`).
 """
 
 from __future__ import annotations
@@ -84,7 +87,8 @@ def _outwards(corners: Sequence[Point], by: float) -> list[Point]:
         n0 = _normal(x0, y0, x, y, sign)
         n1 = _normal(x, y, x1, y1, sign)
         mx, my = n0[0] + n1[0], n0[1] + n1[1]
-        # This gives a mitered corner. The limit keeps sharp corners from turning into long spikes.
+        # Move the corner to the point where the two offset edges meet (a miter join). The lower bound of 0.5 keeps
+        # sharp corners from turning into long spikes.
         scale = 2.0 / max(0.5, mx * mx + my * my)
         moved.append((x + mx * scale * by, y + my * scale * by))
     return moved
@@ -113,7 +117,10 @@ def _fill(builder: _Builder, corners: Sequence[Point], inks: Sequence[Ink], feat
 
 @lru_cache(maxsize=_CACHE_SIZE)
 def polygon(corners: tuple[Point, ...], shade: Ink, to: Ink | None = None, feather: float = FEATHER) -> Mesh:
-    """Return a filled convex polygon. If `to` is given, the fill fades from `shade` at the top to `to`."""
+    """Return a convex polygon filled with the color `shade`.
+
+    If `to` is given, the fill is a gradient from `shade` at the top to the color `to` at the bottom.
+    """
     builder = _Builder()
     _fill(builder, corners, _gradient(corners, shade, to), feather)
     return builder.mesh()

@@ -1,8 +1,10 @@
-"""Reorders and shapes right-to-left text for drawing.
+"""Prepares right-to-left text for drawing, by reordering its characters and joining Arabic letters.
 
-pyglet draws glyphs from left to right on every platform. On Linux and macOS it fetches them one at a time
-(font/freetype.py, font/quartz.py). On Windows it receives them in logical order and ignores their direction
-(font/dwrite, DrawGlyphRun). Without this module, Hebrew would be drawn backward and Arabic letters would not join.
+Without this module, Hebrew would be drawn backward and Arabic letters would not join, because pyglet draws glyphs
+from left to right on every platform:
+
+- On Linux and macOS, pyglet fetches one glyph at a time (font/freetype.py, font/quartz.py).
+- On Windows, pyglet receives the glyphs in logical order and ignores their direction (font/dwrite, DrawGlyphRun).
 """
 
 from __future__ import annotations
@@ -51,9 +53,13 @@ def displayed(text: str) -> str:
 def _reorder(line: str) -> str:
     """Reorder a line for display with a simplified version of the Unicode bidirectional algorithm.
 
-    The result is good enough for names and chat. The first letter sets the direction of the line. Spaces and
-    punctuation take the direction of the text on both sides if that is the same, and otherwise the direction of
-    the line. Digits keep their order. Explicit embeddings are ignored.
+    The result is good enough for names and chat. The rules are:
+
+    - The first letter sets the direction of the line.
+    - Spaces and punctuation between two words of the same direction take that direction.
+    - All other spaces and punctuation take the direction of the line.
+    - Digits keep their order.
+    - Unicode's explicit embedding characters are ignored.
     """
     kinds = [_KINDS.get(unicodedata.bidirectional(character), " ") for character in line]
     base = next((kind for kind in kinds if kind in "LR"), "L")

@@ -1,7 +1,8 @@
-"""Window sizing on high-DPI displays.
+"""Chooses the size of windows on high-DPI displays.
 
-With `dpi_scaling="real"`, pyglet treats sizes as physical pixels, so a window is half as wide and tall on a Retina
-display. With "scaled", it matches the windows of other applications. X11 has no common scaling convention.
+With `dpi_scaling="real"`, pyglet treats sizes as physical pixels. On a Retina display, a window then appears at
+half its intended width and height. With `dpi_scaling="scaled"`, the window is scaled like those of other
+applications. X11 has no common scaling convention, so "real" is used there.
 """
 
 from __future__ import annotations
@@ -17,16 +18,17 @@ def dpi_scaling(*, in_pixels: bool = False) -> Literal["real", "scaled"]:
     """Return the value for pyglet's `dpi_scaling` option.
 
     Args:
-        in_pixels: True if the window's position and size are derived from pyglet's screen geometry, such as
-            `screen.width`. On macOS that geometry is in points rather than pixels.
+        in_pixels: True if the caller computes the window's position and size from pyglet's screen measurements,
+            such as `screen.width`. Those measurements are in pixels, except on macOS, where they are in points.
     """
     return "scaled" if sys.platform == "darwin" or (sys.platform == "win32" and not in_pixels) else "real"
 
 
 def fitting(size: tuple[int, int], screen: Any) -> tuple[int, int]:
-    """Return the window size to request so that the window fits on the screen.
+    """Return the size to request for a new window, so that it fits on the screen.
 
-    This is `size`, shrunk proportionally if display scaling on Windows would make the window too large.
+    The result is normally `size`. On Windows, display scaling can make a window of that size too large for the
+    screen. In that case, the width and the height are reduced by the same factor.
     """
     scale = float(screen.get_scale()) if sys.platform == "win32" else 1.0
     if scale <= 1.0:

@@ -1,7 +1,8 @@
 """Queues attacks and end-of-turn reinforcements for animation.
 
-`Member.state` holds only the latest game state. Without these queues, only the last of several moves between two
-frames would be visible. The queues are bounded: if drawing falls behind, the oldest moves are skipped.
+`Member.state` holds only the latest game state, and several moves can be applied between two frames. The queues
+let the window show each move rather than only the last. If drawing falls behind and a queue fills up, its oldest
+moves are dropped.
 """
 
 from __future__ import annotations
@@ -41,7 +42,10 @@ class AttackQueue(Observer):
         self._ends: deque[NewDice] = deque(maxlen=ATTACKS_MAX)
 
     def applied(self, entry: Applied) -> None:
-        """Queue the attack or reinforcements that a log entry caused, and wake the window on any change."""
+        """Queue any attack or reinforcements that resulted from a log entry.
+
+        If the entry changed the game state in any way, also wake the window.
+        """
         before, after = entry.before, entry.after
         if after.battle is not None and after.battle is not before.battle:
             self._tables.append(after)

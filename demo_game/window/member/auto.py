@@ -1,7 +1,7 @@
-"""Autoplay: plays a window's seat automatically, for the showcase and for tests.
+"""Autoplay: makes the moves for a window's player, in the showcase and in tests.
 
-Autoplay uses the same logic as a player without a window. It runs in the member's thread, so drawing never delays
-it, and the outage durations that it records in the journal are not inflated by the user interface.
+Autoplay uses the same logic as a headless player. It runs in the member's thread, so drawing never delays it. This
+matters because autoplay also records how long each outage lasts, and drawing must not inflate those times.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from demo_game.play.player import Player, play
 async def play_seat(member: failover.Member, player: Player, journal: Journal) -> None:
     """Play automatically until the member closes. Pass this function to `MemberThread.run`.
 
-    Besides making moves, it takes a seat, helps to seed the dice and starts rematches.
+    The automatic player also takes a seat, contributes to the random seed for the dice, and starts rematches.
     """
     # Catch up with the log first, so that a returning player does not act on an empty game state.
     await member.read_barrier()

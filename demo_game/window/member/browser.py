@@ -31,8 +31,8 @@ class Browser:
     def start(self) -> None:
         """Start the discovery thread if it is not running."""
         if self._thread is None:
-            # Use a new event, because a previous thread that is still stopping must keep seeing its own event as
-            # set.
+            # Create a new stop event instead of clearing the old one. The previous thread may still be running,
+            # and it exits only if the old event stays set.
             self._ended = threading.Event()
             self._thread = threading.Thread(target=self._search, name="hexhold browser", daemon=True)
             self._thread.start()

@@ -1,7 +1,7 @@
 """Tracks the host migrations that this member observes, and the banners that announce them.
 
-For each migration, this records how long it took and whether the upcoming dice roll stayed the same. Callers pass
-in the current time.
+The record of a migration includes its duration. It also shows whether the next attack will roll the same dice as
+it would have under the old host. This module does not read a clock: callers pass in the current time.
 """
 
 from __future__ import annotations
@@ -52,14 +52,14 @@ class HostChange:
     silence_ms: float
     election_ms: float
     first_commit_ms: float | None
-    """Milliseconds from the new host's first log entry until this member applied its first game command.
+    """Milliseconds from the new host's first log entry until this member applied that host's first game command.
 
-    None until that command has been applied.
+    None until this member has applied that command.
     """
     seal_before: bytes
-    """A fingerprint of the next attack's dice roll, as last seen before the migration."""
+    """A short hash of the dice that the next attack will roll, taken just before the migration."""
     seal_after: bytes
-    """The fingerprint of the same roll as `seal_before`, computed again under the new host.
+    """A short hash of the same attack's dice as `seal_before`, taken after the migration.
 
     Empty if no game is running, or if the new host's first command has not been applied yet.
     """
@@ -74,17 +74,17 @@ class HostChange:
 
     @property
     def seals(self) -> tuple[bytes, bytes]:
-        """The fingerprints of the next attack's dice roll before and after the migration."""
+        """Two short hashes of the next attack's dice, taken before and after the migration."""
         return self.seal_before, self.seal_after
 
     @property
     def same_dice(self) -> bool:
-        """True if the migration left the next attack's dice unchanged."""
+        """True if the next attack will roll the same dice as it would have before the migration."""
         return bool(self.seal_before) and self.seal_before == self.seal_after
 
 
 class HostChanges:
-    """Records host migrations and quorum loss from the member's events, and chooses the banner to show."""
+    """Records host migrations and any loss of quorum, and chooses the status banner to show."""
 
     def __init__(self) -> None:
         self.me = b""
@@ -92,7 +92,10 @@ class HostChanges:
         self.recent: deque[HostChange] = deque(maxlen=MIGRATIONS_MAX)
         self.quorum: failover.QuorumLost | None = None
         self.note = ""
-        """A lasting warning, such as state divergence, that is shown whenever no other banner applies."""
+        """The text of a warning that does not expire, for example that the members' game states differ.
+
+        The warning is shown whenever there is no other banner.
+        """
         self._silent_since: float | None = None
         self._shown_until = 0.0
         self._awaiting_first_command = False
@@ -106,7 +109,10 @@ class HostChanges:
         self._last_host = b""
         """The ID of the host from the most recent `HostChanged` event."""
         self._draw = (0, 0)
-        """The (turn, attack number) of the dice roll whose fingerprint was recorded before the migration."""
+        """The (turn, attack number) of the attack that was next when the latest migration happened.
+
+        The hash of this attack's dice is compared before and after the migration.
+        """
 
     def record_names(self, members: Sequence[failover.MemberStatus]) -> None:
         """Record the members' current names."""
@@ -136,8 +142,8 @@ class HostChanges:
 
     def _on_host_changed(self, event: failover.HostChanged, table: Table, now: float) -> None:
         self.quorum = None
-        # Take the old host from the previous event if possible. A short-lived host may never have recorded itself
-        # in the game state.
+        # To identify the old host, prefer the previous `HostChanged` event to the game state. A host that lasted
+        # only briefly may never have been recorded in the game state.
         old = self._last_host or self._last.host
         source = self.name_of(old, self._last) if old else "The host"
         change = HostChange(
@@ -155,8 +161,9 @@ class HostChanges:
             new_host=event.host,
         )
         if self._last.position is not None:
-            # Remember which attack the dice fingerprint belongs to. The new host may apply an attack that was in
-            # flight, and the next attack would then be a different one.
+            # Remember which attack is next, so that the hash taken after the migration covers the same attack's
+            # dice. By then another attack may be next, because the new host can apply an attack that was in
+            # flight.
             self._draw = self._last.position.turn, self._last.position.attacks
         self.recent.append(change)
         self._awaiting_first_command, self._shown_until = True, now + BANNER_S
@@ -164,14 +171,17 @@ class HostChanges:
     def on_table(self, table: Table, now: float) -> None:
         """Record the latest game state.
 
-        Once the state names a new host, this also fills in the remaining measurements of the latest migration.
+        If this is the first state from a new host, also complete the record of the latest migration. The record
+        then gets the time until the first command and the new hash of the next attack's dice.
         """
         if self._awaiting_first_command and table.hosts > self._last.hosts:
             self._awaiting_first_command = False
             change = replace(
                 self.recent[-1],
                 target=self.name_of(table.host, table),
-                new_host=table.host,  # the host may have changed again before any command was applied
+                # Update the new host, because another migration may have happened before the first command was
+                # applied.
+                new_host=table.host,
                 first_commit_ms=(now - self.recent[-1].at) * 1_000,
                 seal_after=_sealed(table, self._draw),
             )
@@ -183,7 +193,7 @@ class HostChanges:
         self._last = table
 
     def set_has_host(self, known: bool, now: float) -> None:
-        """Record whether the cluster currently has a host, as far as this member knows."""
+        """Record whether this member currently knows of a host."""
         if known:
             self._silent_since = None
         elif self._silent_since is None:
@@ -242,5 +252,5 @@ class HostChanges:
 
 
 def _sealed(table: Table, draw: tuple[int, int]) -> bytes:
-    """Return the fingerprint of an attack's dice roll. `draw` is the (turn, attack number) of the attack."""
+    """Return a short hash of the dice for one attack, which `draw` identifies as (turn, attack number)."""
     return luck.seal(table.position.seed, *draw) if table.position is not None else b""

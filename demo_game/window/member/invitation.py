@@ -16,11 +16,11 @@ RENEW_S = 60.0
 
 
 class Invitation:
-    """The ticket and short code that one window has issued.
+    """The ticket and short code that one window has issued, with which other players can join.
 
-    The first host keeps its short code open for as long as the lobby lasts, even after a host migration, because
-    players may already have shared that code. A later host opens its own code only after all earlier hosts have
-    disconnected, since their codes then stop working.
+    A short code works only while the member that issued it is connected. Players may already have shared the first
+    host's code, so that code stays valid until the lobby ends, even after a host migration. A later host issues a
+    new code only after all earlier hosts have disconnected.
 
     Args:
         name: The player's name, which is used in the title of the game's listing on the local network.
@@ -33,7 +33,7 @@ class Invitation:
         self.ticket = ""
         self.code = ""
         self.error = ""
-        """A one-line error if the short code could not be opened, or "" otherwise."""
+        """A one-line error message if no short code could be created, or "" otherwise."""
         self._name, self._journal, self._watched = name, journal, watched
         self._invited: Future[str] | None = None
         self._coded: Future[str] | None = None
@@ -43,7 +43,10 @@ class Invitation:
         self._is_revoked = False
         """True if the ticket and code have been revoked and need replacing."""
         self._invites_to_close: set[bytes] = set()
-        """IDs of the invites issued during the lobby, which this member must close once it is the host."""
+        """The IDs of the lobby's invites that still have to be closed because the game has started.
+
+        Only the host can close an invite, so this member keeps the IDs until it is the host.
+        """
         self._lobby_hosts: set[failover.MemberId] = set()
         """The members that have been the host during this lobby and are still connected."""
 
@@ -62,7 +65,10 @@ class Invitation:
             self.code = ""
 
     def mark_revoked(self) -> None:
-        """Record that removing a member has revoked the ticket and short code, so that new ones are issued."""
+        """Mark the ticket and short code as revoked, so that `poll` replaces them.
+
+        Call this after a member has been removed, because a removal revokes all invites.
+        """
         self._is_revoked = bool(self.ticket or self.code)
 
     def poll(
@@ -70,8 +76,8 @@ class Invitation:
     ) -> None:
         """Keep the ticket and short code up to date. Call this regularly.
 
-        This collects finished requests, keeps a short code open for as long as the lobby lasts, and updates the
-        seat count in the game's listing on the local network.
+        Each call picks up any newly issued ticket or code. While the game is in the lobby, it renews the short
+        code before the code expires. It also updates the seat count in the game's listing on the local network.
         """
         self._collect_results()
         self._end_lobby(member, table)
@@ -89,7 +95,10 @@ class Invitation:
             member.relist(self._titled)
 
     def _end_lobby(self, member: failover.MemberThread, table: Table) -> None:
-        """Close the lobby's invites when the game starts. Invites created during the game stay open."""
+        """When the game starts, close the invites that were issued in the lobby.
+
+        Invites that are issued later, during the game, stay valid.
+        """
         if table.phase is Phase.PLAY and self._phase in (Phase.LOBBY, Phase.REVEAL):
             self.ticket = ""
             self._invites_to_close = {each.id for each in member.invites()}

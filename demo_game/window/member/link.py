@@ -39,20 +39,20 @@ from demo_game.window.member.status_poll import StatusPoll
 T = TypeVar("T")
 
 AUTO_RETRY_S = 1.0
-"""Seconds between retries of a command that the window sends by itself, such as taking a seat."""
+"""Seconds between retries of a command that needs no player input, such as a request for a seat."""
 
 
 class Link:
-    """The window's connection to a game. It owns one cluster member, from opening to closing.
+    """The window's connection to a game. A link opens, owns and closes one cluster member.
 
     Args:
         opening: The options for creating, joining or resuming the game.
         wake: Called from any thread when `poll` has work to do.
         setup_commands: Commands that set up the lobby of a newly created game.
         solo: True for a game against bots, which starts automatically and creates no invites.
-        dev: True if this member, while it is the host, should crash when another player asks it to.
-        after: Earlier links that are still closing. Opening waits for them, because they may hold the same storage
-            or port.
+        dev: True to let other players crash this process while it is the host.
+        after: Earlier links that are still closing. The new link waits for them before it opens its member,
+            because they may still be using the same storage file or port.
         clock: Returns the current time in seconds.
     """
 
@@ -76,11 +76,11 @@ class Link:
         self.host_changes = HostChanges()
         self._status_poll = StatusPoll()
         self.toasts: list[str] = []
-        """Messages for the player. The window removes each one as it shows it."""
+        """Messages that are waiting to be shown to the player. The window takes them from this list."""
         self.spectates = False
-        """True if the player is only watching, because they were refused a seat or were removed from theirs."""
+        """True if the player is a spectator, after being refused a seat or removed from a seat."""
         self.is_paused = False
-        """True to pause the bots. This applies only when there is a single human player."""
+        """True if the bots should pause. Ignored if the game has more than one human player."""
         self.solo, self._after = solo, after
         self._wake, self._dev, self._clock = wake, dev, clock
         self._setup_commands = setup_commands
@@ -124,7 +124,8 @@ class Link:
         for link in self._after:
             link.join(5.0)
         self._after = ()
-        # The library limits member names to 64 bytes. The game itself still shows the player's full name.
+        # Truncate the name, because the library limits member names to 64 bytes. The game stores the player's name
+        # separately, and shows it in full.
         called = opening.name.encode()[:64].decode("utf-8", "ignore") or "player"
         options = {
             "storage": opening.data / STORAGE,
@@ -144,10 +145,10 @@ class Link:
             if self.is_closed:
                 self._in_thread(member.close)
             member.start()
-        except Exception as error:  # any error is shown to the player, who then returns to the menu
+        except Exception as error:  # catch every error, so that the menu can show it to the player
             was_unused = is_new and not isinstance(error, failover.StorageInUse)
             if was_unused or isinstance(error, failover.StorageMissing):
-                # The member never joined a game, so leave the folder clean for the next attempt.
+                # The member never joined a game. Delete its files, so that the next attempt can reuse the folder.
                 remove_game(opening.data)
             self.error = opening_error(error)
         else:
@@ -175,7 +176,8 @@ class Link:
             self.is_closed = True
             if self.opening.save_replay is not None and self.table.phase is Phase.PLAY:
                 self._save(self.opening.save_replay)
-            # Also close a member that is still connecting, because the connection attempt could take a long time.
+            # If the member is still connecting, close it now instead of waiting for the attempt to finish, which
+            # could take a long time.
             member = self._member or self._opening_member
             if member is not None:
                 self._in_thread(member.close)
@@ -191,8 +193,8 @@ class Link:
         self.is_closed = True
 
         def work() -> None:
-            # Ignore errors from leaving: the member must close even if it is the last one or the others are
-            # unreachable.
+            # Leaving fails if this is the cluster's last member or if the other members are unreachable. Ignore
+            # the failure, because the member must be closed in any case.
             with suppress(failover.FailoverError, TimeoutError):
                 member.leave().result(timeout=8.0)
             member.close()
@@ -220,7 +222,11 @@ class Link:
 
     @property
     def table(self) -> Table:
-        """The latest game state. It is empty until the member opens, and is kept while the member reopens."""
+        """The latest game state.
+
+        The state is empty until the member has opened. While the member is reopening, this is the last known
+        state.
+        """
         if self._member is not None and isinstance(state := self._member.state, Table):
             self._last = state
         return self._last
@@ -256,10 +262,10 @@ class Link:
         return self._requests.pending_s
 
     def used_ms(self, now: float) -> int:
-        """Return the milliseconds used in the current turn, for display on the turn timer.
+        """Return how many milliseconds of the current turn have passed, for display on the turn timer.
 
-        This is the value in the replicated state plus the local time since that value arrived. The displayed timer
-        stops while there is no host, just as the real turn timer does.
+        The result is the time recorded in the game state, plus the local time since this member received that
+        record. The game does not count time while there is no host, so the result does not grow then either.
         """
         clock = self.table.clock
         key = (clock.epoch, clock.used_ms, clock.mark_ms)
@@ -271,7 +277,7 @@ class Link:
         return clock.used_ms + int((now - self._mark[3]) * 1_000)
 
     def battles(self) -> list[Table]:
-        """Return the game state that followed each attack made since the previous call."""
+        """Return one game state for each new attack since the previous call: the state after that attack."""
         return self._attacks.pop_attacks()
 
     def new_dice(self) -> list[NewDice]:
@@ -291,7 +297,11 @@ class Link:
         self._requests.ask(self._member, command, then, quiet=quiet)
 
     def ready(self) -> Command:
-        """Return the command that marks this player as ready and sends the hash of their dice-seed nonce."""
+        """Return the command that marks this player as ready.
+
+        Each player contributes a secret random value to the seed for the dice. The command includes the hash of
+        this player's value.
+        """
         assert self._player is not None
         return self._player.ready(self.table)
 
@@ -311,12 +321,12 @@ class Link:
 
     @property
     def code(self) -> str:
-        """The short code that this member has open, or "" if there is none."""
+        """The short code that this member currently offers for joining, or "" if there is none."""
         return self._invitation.code
 
     @property
     def code_error(self) -> str:
-        """A one-line error if the short code could not be opened, or "" otherwise."""
+        """A one-line error message if no short code could be created, or "" otherwise."""
         return self._invitation.error
 
     def invite(self) -> None:
@@ -325,13 +335,16 @@ class Link:
             self._invitation.request(self._member, self.table)
 
     def late_ticket(self) -> Future[str] | None:
-        """Request a single-use ticket, for example to add a witness. This also works during a game."""
+        """Request a single-use ticket, for example to add a witness.
+
+        The ticket can be requested in the lobby or after the game has started.
+        """
         if self._member is None or self.is_closed:
             return None
         return self._wake_when_done(self._member.invite(expires_s=CODE_VALID_S))
 
     def loss(self) -> Future[failover.Loss] | None:
-        """Request a report of the log entries that could be lost if this member continued without a quorum."""
+        """Request a report of the commands that would be lost if this member continued alone now."""
         return (
             self._wake_when_done(self._member.loss()) if self._member is not None and not self.is_closed else None
         )
@@ -352,7 +365,10 @@ class Link:
             self._toast_on_error(self._member.hand_over())
 
     def crash_host(self) -> None:
-        """Kill the current host's process. A remote host complies only if it was started with `--dev`."""
+        """Kill the current host's process.
+
+        If the host is another member, send it a request to crash. It obeys only if it was started with `--dev`.
+        """
         if self._member is not None and not self.is_closed:
             if self.is_host:
                 crash()
@@ -380,7 +396,8 @@ class Link:
         if self._member is None or self.is_closed:
             return bool(self.error)
         changed = False
-        # Read the game state before the events, so that every event that led to this state is processed with it.
+        # Read the game state before polling for events. This ensures that every event that led to this state has
+        # been handled by the time the state is processed below.
         table = self.table
         for event in self._member.poll():
             self._on_event(event, now)
@@ -421,7 +438,7 @@ class Link:
                 pass
 
     def _reopen(self) -> None:
-        """Close and reopen the member, to rejoin a game that the other members continued without it."""
+        """Close and reopen the member, so that it rejoins a game that has continued in its absence."""
         member, self._member = self._member, None
         self.opening = replace(self.opening, create=False, ticket=None)
         self.host_changes, self._requests = HostChanges(), Requests(self.opening.journal, self._wake)
@@ -440,14 +457,14 @@ class Link:
         self._in_thread(work)
 
     def _unreliable_messages(self, member: failover.MemberThread, now: float) -> None:
-        """Process other members' state digests and any request to crash the host."""
+        """Handle the unreliable messages from other members: hashes of their game states, and crash requests."""
         for message in member.poll_unreliable():
             if message.body == CRASH and self._dev and self.is_host:
                 crash()
             self.agreement.receive_untrusted(message.sender, message.body, now)
 
     def _keep_replay(self, table: Table) -> None:
-        """Save the replay of a finished game, if a path for it was given on the command line."""
+        """If the command line specifies a replay file, save the replay there when a game ends."""
         path = self.opening.save_replay
         if path is None or table.phase is not Phase.OVER or table.game == self._saved_game:
             return
@@ -474,7 +491,8 @@ class Link:
         table = self.table
         if self._setup_commands and self.place >= 0:
             setup_commands, self._setup_commands = self._setup_commands, ()
-            # Only a new game has had exactly one host. A resumed game keeps its existing settings.
+            # Send the setup commands only in a new game, because a resumed game keeps its settings. `table.hosts`
+            # counts the hosts that the game has had, so it is 1 only in a new game.
             for setup_command in setup_commands if table.hosts == 1 else ():
                 self.ask(setup_command, quiet=True)
         command = None

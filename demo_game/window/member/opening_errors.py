@@ -8,7 +8,7 @@ from demo_game.window.member.requests import one_line
 _NO_CODE = "no game on this network has this short code"
 """The start of the library's error message for an unknown short code.
 
-The error is recognized by this text, so it must be updated if the library's wording changes.
+`opening_error` recognizes the error by this text. Update the constant if the library's wording changes.
 """
 
 

@@ -1,7 +1,7 @@
 """The local game history: results for the statistics screen, and replays of recent games.
 
-Only a limited number of results and automatic replays is kept. Replays that the player saves explicitly are stored
-separately and are never deleted.
+Results and replays are saved automatically, and only the most recent ones are kept. Replays that the player
+chooses to save are stored separately and are never deleted.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class PlayedGame:
     """
     players: int
     skill: int
-    """The skill level of the strongest bot, or 0 if there was a human opponent."""
+    """The skill level of the strongest bot in the game, or 0 if any opponent was human."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,9 +54,9 @@ class Statistics:
     """The current winning streak, in games."""
     best_streak: int
     by_skill: dict[int, tuple[int, int]]
-    """Maps the skill level of the strongest bot in a game to (games played, games won).
+    """The player's results by opponent strength, as {skill level: (games played, games won)}.
 
-    Games against human opponents are counted under the key 0.
+    The key is the skill level of the strongest bot in the game, or 0 if any opponent was human.
     """
     last: tuple[int, ...]
     """The player's ranks in the most recent games, oldest first."""
@@ -82,7 +82,10 @@ class PlayedGames:
         return found
 
     def record_result(self, table: Table, place: int) -> None:
-        """Record the result for the seat at index `place`, unless this game is already recorded."""
+        """Add a finished game to the history, unless it is already there.
+
+        `place` is the index of the local player's seat.
+        """
         position, seat = table.position, table.seats[place]
         assert position is not None and position.outcome is not None
         games, game = self.games(), position.seed.hex()[:16]
@@ -96,9 +99,10 @@ class PlayedGames:
         self._saved.write(_FILE, [asdict(each) for each in [*games, played][-GAMES_MAX:]])
 
     def save_replay(self, replay: Replay, game: bytes) -> None:
-        """Save a finished game's replay unless it is already saved, and delete the oldest automatic replays.
+        """Save a finished game's replay in the folder for automatic replays, unless it is already there.
 
-        Safe to call from any thread.
+        If the folder then holds more than `REPLAYS_MAX` replays, the oldest are deleted. Safe to call from any
+        thread.
 
         Args:
             replay: The whole game, or the part that this member saw.

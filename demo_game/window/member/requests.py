@@ -29,7 +29,7 @@ Then = Callable[[Reply], None]
 
 @dataclass(slots=True)
 class Pending:
-    """An in-flight request. If the host fails, the next host replies to the request."""
+    """A request that is awaiting its reply. If the host fails, the reply comes from the next host."""
 
     future: Future[bytes]
     asked_at: float
@@ -95,7 +95,11 @@ class Requests:
 def automatic_command(player: Player, table: Table, *, wants_seat: bool, solo: bool) -> Command | None:
     """Return the next command that the window should send without player input, or None.
 
-    These commands take or reclaim a seat, reveal the player's nonce for the dice seed, and start a solo game.
+    Such a command does one of the following:
+
+    - It takes a seat, or reclaims the player's seat.
+    - It reveals the secret random value that the player contributes to the seed for the dice.
+    - It starts a solo game.
     """
     place = table.seat_of(player.member, player.number)
     if place < 0:

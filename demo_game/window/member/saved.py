@@ -80,7 +80,8 @@ class Saved:
     def read(self, name: str) -> Any:
         """Return the parsed contents of a JSON file, or None if the file is missing or invalid."""
         try:
-            # Given bytes, `json` handles a byte order mark and UTF-16.
+            # Pass bytes rather than a string, so that `json.loads` also accepts UTF-16 and files with a byte order
+            # mark.
             return json.loads((self.folder / name).read_bytes())
         except (OSError, ValueError):
             return None
@@ -117,7 +118,7 @@ class Saved:
         self.write("settings.json", asdict(self.settings))
 
     def games(self) -> list[SavedGame]:
-        """Return the resumable games, with games in progress first and otherwise the most recent first."""
+        """Return the resumable games, newest first, with games in progress ahead of all other games."""
         read = self.read("games.json")
         found = []
         for each in read if isinstance(read, list) else []:

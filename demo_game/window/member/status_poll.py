@@ -1,4 +1,4 @@
-"""Polls the member's status, and broadcasts state digests so that members can compare their game states."""
+"""Polls the member's status, and broadcasts a hash of the game state for other members to compare."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ STATUS_S = 0.25
 
 
 class StatusPoll:
-    """Holds the latest status of the window's member, and the result of comparing state digests."""
+    """Holds the latest status of the window's member, and tracks whether all members have the same game state."""
 
     def __init__(self) -> None:
         self.status: failover.Status | None = None

@@ -90,7 +90,10 @@ def status_summary(status: failover.Status) -> tuple[object, ...]:
 
 
 def fitness_percent(hint: int) -> int:
-    """Convert a member's fitness to be the host (`MemberStatus.hint`, 0 to 255) to a percentage."""
+    """Convert a member's fitness score to a percentage.
+
+    The score (`MemberStatus.hint`) rates how suitable the member is as a host, from 0 to 255.
+    """
     return round(100 * hint / FITNESS_MAX)
 
 

@@ -34,7 +34,7 @@ class Aim:
         return self.pointed if self.pointed != SEA else self.cursor
 
     def clear_stale_selection(self, position: Position, mine: bool) -> None:
-        """Clear the selection if the selected territory can no longer attack."""
+        """Deselect the selected territory if the player can no longer attack from it."""
         if self.chosen != SEA and (not mine or not targets(position, self.chosen)):
             self.chosen = SEA
 
@@ -79,9 +79,10 @@ class Aim:
         self.cursor = best
 
     def tab(self, position: Position, chart: MapLayout, by: int) -> None:
-        """Move the keyboard cursor to the next (`by` = 1) or previous (`by` = -1) usable territory.
+        """Move the keyboard cursor to the next territory if `by` is 1, or to the previous one if `by` is -1.
 
-        The cursor cycles through the territories that can attack or, once one is selected, through its targets.
+        While no territory is selected, the cursor visits the territories from which the player can attack. Once a
+        territory is selected, the cursor visits that territory's possible targets.
         """
         found = targets(position, self.chosen) if self.chosen != SEA else attackers(position)
         row = sorted(found, key=lambda t: (round(chart.label_at(t)[1] / 40), chart.label_at(t)[0]))

@@ -9,7 +9,10 @@ from demo_game.rules.rules import Battle, Position
 from demo_game.table.table import Table
 
 QUEUED_MAX = 3
-"""Maximum number of attacks waiting to be animated. If there are more, all of them are skipped."""
+"""Maximum number of attacks waiting to be animated.
+
+If the queue grows longer, it is emptied and the display jumps to the current game state.
+"""
 ROLL_PART = 0.62
 """Fraction of an attack's animation during which the dice roll. The rest of the time shows the result."""
 

@@ -68,9 +68,9 @@ class Board(Screen):
         self._over_shown = self._is_noted = False
         self._tables: tuple[Table | None, int] = (None, -1)
         self._pending_capture: tuple[int, int, int] | None = None
-        """The player's latest successful attack, as (turn, step, captured territory), or None.
+        """The capture from the player's latest attack, as (turn, step within the turn, territory), or None.
 
-        The captured territory is selected automatically once this member has applied the attack.
+        The board selects the captured territory as soon as this member has applied the attack.
         """
         self._deferred_input: tuple[float, Callable[[], None]] | None = None
         self.fields = {"chat": Field(length_max=200)}
@@ -132,10 +132,13 @@ class Board(Screen):
             dice_strip(page, strip, table, shown, place=link.place, waits=waits is not None, rolls=rolls)
         end_button(page, Box(foot.right - 204, foot.y, 204, foot.height), link, shown.position, mine=mine)
         self._side.draw(page, side, shown.position, self.fields["chat"])
-        # When the quorum is lost, the banner is wider and covers the label that shows whose turn it is.
+        # When the quorum is lost, the banner needs more space. It then extends over the label that shows whose
+        # turn it is.
         left = 24 if link.host_changes.quorum is not None else 290
         above = Box(left, 34, side.x - 24 - left, 46)
-        reader = link.place if link.opening.plays is None else -1  # no hints when the seat is played automatically
+        # `advice` gives no hints to a spectator (-1). Pass that value during autoplay, which needs no hints
+        # either.
+        reader = link.place if link.opening.plays is None else -1
         given = advice(table, reader, settings.learned, has_chosen=self._aim.chosen != SEA)
         if not banner(page, self._context, above) and given is not None:
             draw_advice(page, above, given)
@@ -250,9 +253,10 @@ class Board(Screen):
                     self._aim.cursor = target
 
     def _has_to_wait(self, act: Callable[[], None]) -> bool:
-        """Return True if the player must wait because their previous move has not been answered yet.
+        """Return True if the player must wait, because the host has not replied to their previous move.
 
-        If that move was only just sent, `act` is deferred until the reply arrives. Otherwise a toast asks the
+        `act` is a function that performs the player's new input. If the previous move was sent only a moment ago,
+        `act` is saved and called when the reply arrives. Otherwise the input is dropped, and a toast asks the
         player to wait.
         """
         link = self._context.link
@@ -265,7 +269,10 @@ class Board(Screen):
         return True
 
     def _run_deferred_input(self, now: float) -> None:
-        """Run a click or key press that was deferred until the previous move finished, unless it is too old."""
+        """Handle a click or key press that had to wait for the player's previous move to finish.
+
+        Input that has waited for `DEFERRED_INPUT_S` or longer is dropped.
+        """
         link = self._context.link
         if (
             self._deferred_input is not None
@@ -290,7 +297,7 @@ class Board(Screen):
         return f"It is {seat.name}'s turn." if seat is not None else "No game in progress."
 
     def _reclaim_seat(self) -> None:
-        """Take the seat back from the bot that took over after the player missed their turns."""
+        """Return control to the player if they missed so many turns that a bot took over their seat."""
         link = self._context.link
         if link is not None and link.place >= 0 and link.table.seats[link.place].missed >= MISSED_MAX:
             link.ask(Back(b""), quiet=True)
@@ -327,7 +334,8 @@ class Board(Screen):
             case "escape" if self._aim.chosen != SEA:
                 self._aim.chosen = SEA
             case "b" if self._context.dev:
-                time.sleep(BLOCK_S)  # simulates Windows, where dragging a window blocks its thread
+                # Block the window's thread, as Microsoft Windows does while the user drags a window.
+                time.sleep(BLOCK_S)
             case _ if key in _SHORTCUTS:
                 self.act(_SHORTCUTS[key])
             case "w" | "c" if self._has_no_quorum():

@@ -46,9 +46,10 @@ class ChatBox:
             y += LINE
 
     def _format_line(self, table: Table, kind: LineKind, colour: int, text: str) -> tuple[str, Colour] | None:
-        """Return the text and color with which to draw a chat line.
+        """Return the text and color for a line in the chat box.
 
-        Returns None for a line about a host migration. The caller formats those lines itself, to add the duration.
+        Returns None if the line announces a host migration. The caller formats such a line itself, because it adds
+        the migration's duration.
         """
         if kind is LineKind.HOST:
             return None

@@ -13,7 +13,11 @@ from demo_game.window.screens.screen import ScreenContext
 _BACKGROUNDS: dict[str, Colour] = {"silent": (122, 78, 12), "moved": (26, 104, 70), "alone": (130, 40, 36)}
 LAYER = 8
 SIZES = (18.0, 16.0, 14.0)
-"""Font sizes for the banner, largest first. A smaller one is used only if shortened names do not fit."""
+"""Font sizes for the banner, largest first.
+
+If the text is too wide, the player names in it are shortened first. A smaller font is used only if the text is
+still too wide.
+"""
 
 
 def banner(page: Page, context: ScreenContext, box: Box) -> bool:

@@ -32,12 +32,16 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 
 TURNS_S = (0, 15, 30, 45, 60, 90, 120, 300, 600)
 REJOIN_OFFER_S = 43_200.0
-"""The lobby offers to rejoin another game only if the player left it within this many seconds."""
+"""Seconds after the player leaves a game during which a new lobby offers to rejoin that game."""
 ROUNDS = (5, 10, 15, 20, 30, 40, 60, 99)
 
 
 class Lobby(Screen):
-    """The lobby screen. It also stays visible for the moment in which the players seed the dice."""
+    """The lobby screen, where players gather before a game.
+
+    After the game is started, the lobby stays visible briefly while the members agree on a random seed for the
+    dice.
+    """
 
     name = "lobby"
 
@@ -368,7 +372,10 @@ class Lobby(Screen):
 
 
 def _next(values: tuple[int, ...], value: int, by: int) -> int:
-    """Find the item of `values` closest to `value`, and return the item `by` steps from it, wrapping around."""
+    """Return the choice that is `by` positions after `value` in `values`, wrapping around at the ends.
+
+    If `value` is not in `values`, counting starts from the closest choice.
+    """
     here = min(range(len(values)), key=lambda k: abs(values[k] - value))
     return values[(here + by) % len(values)]
 

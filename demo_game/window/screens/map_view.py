@@ -17,7 +17,7 @@ from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import ShownPosition
 
 DIM_PERCENT = 34
-"""How strongly the territories that the player cannot use are dimmed, in percent of background color."""
+"""The percentage of background color that is mixed into a territory that the player cannot use."""
 _INK: Colour = (18, 22, 30)
 
 
@@ -111,7 +111,10 @@ def _new_dice_badge(page: Page, chart: MapLayout, territory: int, count: int) ->
 
 
 def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, reach: set[int]) -> None:
-    """Draw the keyboard cursor, and the odds of attacking the territory under the pointer or cursor."""
+    """Draw the keyboard cursor and the odds of winning an attack.
+
+    The odds are for an attack on the territory under the mouse pointer or keyboard cursor.
+    """
     looked = view.aim.highlighted
     if view.shows_cursor and view.aim.cursor != SEA:
         page.draw(hexes.outline(chart, view.aim.cursor, 2.4, ink((255, 255, 255))), 8)

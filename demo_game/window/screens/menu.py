@@ -215,7 +215,8 @@ class Menu(Screen):
         Returns True if the list of games has changed.
         """
         del now
-        # Discovery starts here and not in `__init__`, so that its 0.5 s of imports do not delay the first frame.
+        # Start the search here rather than in `__init__`. The search imports modules that take 0.5 s to load,
+        # which would delay the first frame.
         self._context.browser.start()
         seen, self._seen = self._seen, (self._context.browser.games, self._context.browser.error)
         return seen != self._seen

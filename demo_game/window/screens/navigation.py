@@ -1,4 +1,4 @@
-"""Creates screens by name, so that one screen can switch to another without importing it."""
+"""Creates screens by name, so that the screens' modules do not need to import each other."""
 
 from __future__ import annotations
 

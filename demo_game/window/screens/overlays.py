@@ -196,7 +196,10 @@ class ContinueAloneCard(Card):
         page.button("go on", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone)
 
     def _lost(self) -> int | None:
-        """Return how many committed log entries this member is known to be missing, or None if unknown."""
+        """Return the number of committed log entries that continuing alone is known to lose.
+
+        Returns None if the check has not finished or has failed.
+        """
         if self._loss is None or not self._loss.done() or self._loss.exception() is not None:
             return None
         return self._loss.result().entries

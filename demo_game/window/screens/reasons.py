@@ -10,21 +10,24 @@ from demo_game.table.table import Seat, Table
 
 SHOWN = 2
 WEIGHT_MIN = 0.3
-"""A reason for a win or loss is shown only if its weight exceeds this value.
+"""The results dialog shows a reason for a win or loss only if the reason's weight exceeds this value.
 
-A weight scores how much a statistic explains the result, on a scale that is shared by all statistics.
+The weight estimates how much the reason contributed to the result. All reasons are weighted on the same scale.
 """
 LUCK_MIN = 0.5
-"""Minimum distance from the expected number of attacks won, in standard deviations, that counts as luck."""
+"""The threshold for calling a player lucky or unlucky, in standard deviations.
+
+The number of attacks that the player won must differ from the expected number by more than this threshold.
+"""
 NAME_MAX = 18
 Reason = tuple[float, str]
 _VARIANCE = 35 / 12
 """Variance of one roll of a six-sided die."""
 _LUCK = ((-2.0, "Very bad"), (-1.0, "Bad"), (1.0, "Average"), (2.0, "Good"), (math.inf, "Very good"))
-"""Pairs of (upper limit, label) for rating a seat's luck with the dice.
+"""The ratings of a seat's luck with the dice, as (upper limit, label) pairs.
 
-The limits are in standard deviations from the expected sum of all the seat's rolls. About two thirds of games are
-rated "Average".
+Luck is measured as the sum of all the seat's rolls minus the expected sum, in standard deviations. A seat is rated
+"Average" in about two thirds of its games.
 """
 
 
@@ -54,13 +57,13 @@ def reasons(table: Table, place: int, seats: list[SeatStats]) -> list[str]:
 
 
 def _compared(mine: SeatStats, theirs: SeatStats, name: str, has_won: bool) -> list[Reason]:
-    """Return possible reasons for the result, by comparing a seat with its main rival.
+    """Compare a seat with its main rival, and return possible reasons why the seat won or lost.
 
     The comparison covers reinforcements per turn and attacks per turn.
     """
     sign = 1 if has_won else -1
-    # Compare only the turns that both players had. The winner earns the most dice in the last turns, but by then
-    # the game is already decided.
+    # One player may have had more turns than the other, so ignore the extra turns. The winner receives the most
+    # dice in the final turns, but those dice do not explain the win: by then the game is already decided.
     turns = max(1, min(len(mine.reinforcements), len(theirs.reinforcements)))
     ours, others = sum(mine.reinforcements[:turns]) / turns, sum(theirs.reinforcements[:turns]) / turns
     brought = (
@@ -116,9 +119,9 @@ def _percent(part: float) -> str:
 
 
 def best_moment(mine: SeatStats) -> str:
-    """Return a sentence that reports the most territories that a seat held.
+    """Return a sentence that gives the highest number of territories that a seat held, and in which round.
 
-    Returns "" if the seat never held more than it did in the first round.
+    Returns "" if the seat reached its peak in the first round.
     """
     most, number = mine.best
     return f"You peaked at {most} territories in round {number}." if number > 1 else ""

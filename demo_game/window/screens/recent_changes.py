@@ -10,7 +10,7 @@ from demo_game.table.table import Table
 from demo_game.window.member.attack_queue import NewDice
 
 OWN_DICE_S, OTHERS_DICE_S = 5.0, 1.6
-"""Seconds for which new reinforcement dice stay highlighted: the player's own, and those of opponents."""
+"""Seconds for which the player's own new dice and an opponent's new dice stay highlighted, respectively."""
 
 
 @dataclass(slots=True)
@@ -38,8 +38,8 @@ class RecentChanges:
             now: The current time in seconds.
         """
         for end in ends:
-            # Highlight the reinforcements of only two turns: the player's latest and the latest by any opponent.
-            # Otherwise fast bots would cover the map in markers.
+            # Keep at most two sets of highlights: the player's latest reinforcements, and those of the opponent
+            # who moved last. Otherwise, bots that play quickly would fill the map with highlights.
             is_own = end.seat == place
             self._marked = [each for each in self._marked if each.is_own != is_own]
             self._marked.append(_Marked(is_own, now + (OWN_DICE_S if is_own else OTHERS_DICE_S), dict(end.dice)))
@@ -52,7 +52,9 @@ class RecentChanges:
 
     def _record_battle(self, battle: Battle, place: int) -> None:
         if battle.seat == place:
-            self.taken = {}  # stop highlighting the losses: a player who attacks has seen them
+            # The player is attacking, and so has had time to see which territories they lost. Stop highlighting
+            # those territories.
+            self.taken = {}
         elif battle.captured and battle.foe == place:
             self.taken[battle.target] = battle.seat
 

@@ -104,7 +104,10 @@ class Replays(Card):
             self.context.go("replay", path)
 
     def step(self, now: float) -> bool:
-        """Load the next missing replay preview. Each takes several milliseconds, so one call loads only one."""
+        """Load the preview of the next listed replay that does not have one yet.
+
+        Loading a preview takes several milliseconds, so each call loads at most one.
+        """
         del now
         path = next((path for path in self._shown if path not in self._previews), None)
         if path is None:

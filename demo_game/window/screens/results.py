@@ -58,7 +58,10 @@ class Results(Card):
             link.store_replay(self._analyze)
 
     def _analyze(self, replay: Replay) -> None:
-        """Compute each seat's statistics from the replay. This can be slow, so it runs in a background thread."""
+        """Compute each seat's statistics from the replay.
+
+        The computation can be slow, so this method is called in a background thread.
+        """
         with suppress(BadReplay):  # if the replay is unusable, show the results without the analysis
             self._account, self._is_new = seat_stats(replay), True
 
@@ -212,7 +215,10 @@ class Results(Card):
                 context.back()
 
     def key(self, key: str) -> bool:
-        """Ignore Enter and Space just after the dialog opens, because they were probably meant for the game."""
+        """Ignore Enter and Space for a moment after the dialog opens.
+
+        A player who presses one of these keys so soon was probably still trying to make a move.
+        """
         return key in ("enter", "space") and self.context.now() - self._since < INPUT_DELAY_S
 
     def _save(self) -> None:

@@ -74,7 +74,10 @@ class Rules(Card):
             page.paragraph(meaning, Box(x + 104, middle - 10, box.right - x - 104, 42), 14.0, QUIET, layer=2)
 
     def _map(self, page: Page, box: Box, owner: int, dice: tuple[int, int]) -> hexes.MapLayout:
-        """Draw the two-territory example map. `owner` is the seat color of the territory on the right."""
+        """Draw the example map, which has two territories.
+
+        The left territory is the player's. The right one is drawn in the seat color whose index is `owner`.
+        """
         chart = hexes.chart(_EXAMPLE_MAP, box)
         for territory, colour in enumerate((_MINE, owner)):
             page.draw(hexes.ground(chart, territory, SEATS[colour]), 2)

@@ -22,7 +22,10 @@ ROWS = 10
 
 
 def running_games(saved: Saved) -> list[SavedGame]:
-    """Return the saved games that the menu offers to resume: those in progress or with other human players."""
+    """Return the saved games that the menu offers to resume.
+
+    A game is offered if it is in progress, or if it has other human players.
+    """
     return [game for game in saved.games() if game.is_running or game.people]
 
 
@@ -59,10 +62,14 @@ def rejoin_button(page: Page, name: str, box: Box, game: SavedGame) -> None:
 
 
 def strip(page: Page, box: Box, games: list[SavedGame]) -> None:
-    """Draw a row of buttons that resume saved games. Their actions are named `rejoin`, `rejoin 1` and so on."""
+    """Draw a row of buttons that resume saved games.
+
+    The first button's action is named `rejoin`, and the following ones are named `rejoin 1`, `rejoin 2` and so on.
+    """
     shown = games if len(games) <= SHOWN else games[: SHOWN - 1]
     count = min(len(games), SHOWN)
-    gap = 40.0 if count == 2 else GAP  # two buttons line up with the menu's two panels below them
+    # If there are exactly two buttons, choose the gap so that they line up with the two menu panels below them.
+    gap = 40.0 if count == 2 else GAP
     wide = (box.width - gap * (count - 1)) / count
     for number, game in enumerate(shown):
         spot = Box(box.x + number * (wide + gap), box.y, wide, box.height)

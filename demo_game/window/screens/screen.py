@@ -58,7 +58,10 @@ class Screen:
         """Handle a click that is not on any button, field or other clickable area."""
 
     def pressed_on(self, name: str, x: float) -> None:
-        """Handle a click on the named clickable area when its x coordinate matters. Called after `act`."""
+        """Handle the x coordinate of a click on the named area, such as a progress bar.
+
+        This method is called after `act`, which does not receive the coordinate.
+        """
 
     def enter(self, name: str) -> None:
         """Handle a press of the Enter key in the named text field."""
@@ -95,7 +98,11 @@ class ScreenContext(Protocol):
         """Return the monotonic time in seconds."""
 
     def go(self, name: ScreenName, given: str = "") -> None:
-        """Switch to the named screen. `given` is an error message for the menu, or the file path for a replay."""
+        """Switch to the named screen.
+
+        For the menu, `given` is an error message to show. For the replay viewer, it is the path of the replay
+        file.
+        """
 
     def open_overlay(self, overlay: Screen) -> None:
         """Open an overlay on top of the current screen."""

@@ -54,7 +54,10 @@ class SidePanel:
             self._chat.act(name, typed)
 
     def _cluster_ms(self, link: Link, now: float) -> int:
-        """Estimate the current time on the cluster's shared clock, to show how long players have been away."""
+        """Estimate the current time on the cluster's shared clock, in milliseconds.
+
+        The panel uses this time to show how long a player has been disconnected.
+        """
         clock = link.table.clock
         return clock.mark_ms + link.used_ms(now) - clock.used_ms
 

@@ -42,9 +42,10 @@ class Overview:
     """Number of acknowledged moves that were lost, or None if not yet known."""
     doubled: int | None = None
     agreed: tuple[str, int, int] | None = None
-    """The latest state digest that every running player has reported, or None if there is none yet.
+    """The result of comparing hashes of the players' game states, or None before the first comparison.
 
-    The tuple is (digest, number of players that agree, number of running players).
+    The tuple is (hash, number of players that reported this hash, number of running players). It describes the
+    latest game state for which every running player has reported a hash.
     """
     players: tuple[PlayerRow, ...] = ()
     story: tuple[tuple[int, str], ...] = ()
@@ -101,7 +102,7 @@ Figure = tuple[str, str, str, Colour]
 
 
 def _large_tiles(shown: Overview) -> tuple[Figure, ...]:
-    """Return three tiles, with the median failover time after the host quit, crashed or froze."""
+    """Return three tiles that show the median failover time: one each for a host's quit, crash and freeze."""
     figures = []
     for departure, (when, how) in _CAPTIONS.items():
         median = gap_at(shown.failovers, departure, 0.5)

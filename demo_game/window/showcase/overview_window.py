@@ -54,7 +54,8 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self.close_requested = False
         """Set by `close_soon`. The window closes when its periodic timer next fires."""
         self.set_visible(True)
-        # X11 window managers choose their own position when a window is first shown.
+        # Set the position after showing the window. An X11 window manager chooses its own position when a window
+        # is first shown.
         self.set_location(area.x, area.y)
         self._fit()
 
@@ -171,7 +172,8 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
             pyglet.clock.schedule_interval(overview.on_poll_timer, POLL_S)
             pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else RESULTS_SHOWN_S)
 
-    # A second signal does not force an exit, because a clean shutdown takes only seconds.
+    # Every signal requests a clean shutdown. That takes only seconds, so there is no need for a repeated signal to
+    # force an exit.
     for number in shutdown_signals():
         signal.signal(number, lambda *_: overview.close_soon())
     thread.start()
@@ -187,7 +189,10 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
 
 
 def _last(overview: OverviewWindow, figures: Figures) -> Overview:
-    """Return the final overview, with the counts of lost and duplicated moves from the complete journals."""
+    """Return the overview to show when the showcase has ended.
+
+    The counts of lost and duplicated moves come from the final check of the players' event journals.
+    """
     shown, verdict = overview.published, figures.verdict
     return replace(
         shown,

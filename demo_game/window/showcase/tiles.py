@@ -22,8 +22,8 @@ def tiles(screen: Area, windows: int, *, below_title: bool = False, width_max: i
     Args:
         screen: The usable part of the desktop.
         windows: The number of windows, at least 1.
-        below_title: True if the platform positions a window by its content, below the title bar. False if it
-            positions the whole frame, as macOS does.
+        below_title: True if a window's position on this platform refers to its content, below the title bar. False
+            if the position refers to the top of the title bar, as on macOS.
         width_max: The maximum window width.
     """
     columns = max(range(1, windows + 1), key=lambda columns: _width(screen, windows, columns))

@@ -26,7 +26,7 @@ Publish = Callable[[Overview], None]
 
 
 class NoWindow(Exception):
-    """A display exists, but no window can be opened on it. The message gives the reason."""
+    """Raised if a window cannot be opened even though a display is available. The message gives the reason."""
 
 
 class WindowDisplay:
@@ -80,8 +80,8 @@ class WindowDisplay:
         """Build an `Overview` of the current state."""
         players, now, verdict = self._players, time.monotonic(), self._running.verdict
         digest = players.digest().split()
-        # Keep showing the previous result if there is no digest to compare, which happens until a reconnected
-        # player has caught up with the others.
+        # There is no state hash to compare while a reconnected player is catching up with the other players. Keep
+        # showing the previous result during that time.
         if digest:
             self._agreed = (digest[0], int(digest[2]), int(digest[4]))
         position = players.table.position
@@ -103,7 +103,7 @@ class WindowDisplay:
     def take_screenshot(self, name: str) -> None:
         """If the showcase is being recorded, save a screenshot of one player's window as `<name>.png`.
 
-        If `name` is `banner`, this also saves a screenshot of the overview window.
+        For the screenshot named "banner", a second screenshot is taken of the overview window.
         """
         into, player = self._show.record, self._player_to_show()
         if into is None or player is None:
@@ -117,8 +117,8 @@ class WindowDisplay:
     def _player_to_show(self) -> str | None:
         """Return the name of the player whose window to capture, or None if no window is left.
 
-        The host's window is used only as a last resort. A screenshot takes about 0.1 s of CPU time, on a computer
-        that all players share, and delaying the host could distort the measurements.
+        The host's window is chosen only if it is the last one. A screenshot takes about 0.1 s of CPU time on the
+        computer that all players share. If the host took the screenshot, the delay could distort the measurements.
         """
         living = [m for m in self._players.network_rows() if m.role != "gone" and self._players.has_window(m.name)]
         return next((m.name for m in living if m.role != "host"), living[0].name if living else None)
