@@ -51,15 +51,20 @@ class BadAddress(UsageError):
 
 
 class BadSettings(UsageError):
-    """A setting is unknown, has the wrong type or is out of range. The message names it and the valid values."""
+    """A setting is unknown, has the wrong type or is out of range.
+
+    The error message names the setting and its valid values.
+    """
 
 
 class NotHost(FailoverError):
     """There is no host, or this member is no longer the host. The call had no effect.
 
-    `Member.request` raises this if no host was available within the timeout; it is safe to retry. The methods of
-    `Host` raise it once this member has stopped hosting; the requesting member then retries with the next host
-    automatically.
+    `Member.request` raises this error if no host was available within the timeout. It is safe to retry the
+    request.
+
+    The methods of `Host` raise this error once this member has stopped hosting. If the host was handling a
+    request, the member that sent the request automatically resends it to the next host.
     """
 
 
@@ -90,43 +95,49 @@ class LossNotAccepted(FailoverError):
 
 
 class Superseded(FailoverError):
-    """This member has abandoned its branch of the cluster's history (its generation) for another branch.
+    """This member has stopped, because the game continued in another branch of the cluster's history.
 
-    Open the storage file again to join the other generation. Log entries that only this member had are saved in a
-    separate file next to the storage file.
+    Such a branch is called a generation, and starts when a member calls `Member.continue_alone`. Open the storage
+    file again to join the other generation. Log entries that only this member had are saved in a separate file
+    next to the storage file.
     """
 
 
 class FoundedElsewhere(FailoverError):
-    """The other computers in this member's bootstrap `Group` created a different cluster without it.
+    """The other computers in this member's bootstrap `Group` created a cluster without this member.
 
-    A majority of the group does not know the cluster that this member belongs to, so that cluster has never had a
-    host or committed a command, and it never will. Start again with a new storage file to join the group's
-    cluster.
+    This member belongs to a different cluster, which a majority of the group does not know. A cluster needs that
+    majority to elect a host. This member's cluster has therefore never committed a command, and never will. To
+    join the group's cluster, start again with a new storage file.
     """
 
 
 class WrongVersion(FailoverError):
     """This program does not support the cluster's version of the game rules, or needs a newer library.
 
-    The message gives the required and the supported version. The storage file is unchanged: update the game and
-    open it again.
+    The error message shows the version that the cluster requires and the version that this program supports. The
+    storage file is unchanged. Update the game, and then open the file again.
     """
 
 
 class NotAdmitted(FailoverError):
     """The cluster did not admit this member.
 
-    If the invite is used up or expired, or the host refused, ask for a new ticket. If this program does not
-    support the cluster's version of the game rules, the message gives both versions; update the game.
+    The fix depends on the cause:
+
+    - The ticket is used up or has expired, or the host refused to admit this member. Ask for a new ticket.
+    - This program does not support the cluster's version of the game rules. The error message shows the required
+      and the supported version. Update the game.
     """
 
 
 class Unreachable(FailoverError):
     """No member responded at the given addresses.
 
-    Check that the game is running and that the firewall allows UDP. Members also ignore a ticket whose invite was
-    closed, and removing a member closes all invites; in that case, ask for a new ticket.
+    Check that the game is running and that the firewall allows UDP.
+
+    The ticket may also have been revoked, because members do not respond to a ticket whose invite has been closed.
+    Removing a member from the cluster closes all invites. If that has happened, ask for a new ticket.
     """
 
 
@@ -147,11 +158,14 @@ class StorageCorrupt(FailoverError):
 
 
 class StorageCopied(FailoverError):
-    """The storage file is a copy or an old backup, so it may lack votes and entries that the member acknowledged.
+    """The storage file is a copy or an old backup, so it is not safe to use.
 
-    This is raised when the file is opened. If another member detects the copy later, the error is reported in the
-    `Stopped` event instead. Once the copy has been detected, this member sends no messages and commits no
-    commands. Move the file away, and join again with a new file and a ticket.
+    Such a file may lack votes and log entries that the member has already acknowledged. If the library detects the
+    copy when it opens the file, it raises this error. If another member detects the copy later, this member stops
+    and reports the error in its `Stopped` event. After the copy is detected, this member sends no messages and
+    commits no commands.
+
+    Move the file away, and join again with a new file and a ticket.
     """
 
 
@@ -187,7 +201,10 @@ class MachineFailed(FailoverError):
 
 
 class ApplyFailed(MachineFailed):
-    """`StateMachine.apply` raised an exception for the command at log index `index`. See `MachineFailed`."""
+    """`StateMachine.apply` raised an exception.
+
+    The `index` attribute is the log index of the command that failed. See `MachineFailed` for how to recover.
+    """
 
     def __init__(self, index: int, message: str) -> None:
         super().__init__("apply", index, message)
@@ -202,10 +219,10 @@ class MalformedBytes(FailoverError):
 
 
 def require(holds: object, why: object = "") -> None:
-    """Raise AssertionError with the message `why` unless `holds` is true.
+    """Raise AssertionError with the message `why` if the condition `holds` is false.
 
-    Use this instead of `assert` to validate external input. Many packaged games run under `python -O`, which skips
-    `assert` statements.
+    Use this function instead of `assert` to validate external input. Many packaged games run under `python -O`,
+    which skips `assert` statements.
     """
     if not holds:
         raise AssertionError(why)

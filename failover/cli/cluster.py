@@ -104,15 +104,18 @@ def machine_options(command: _F) -> _F:
 @click.command()
 @machine_options
 def member(**options: Any) -> None:
-    """Run a cluster member that only serves the HTTP API.
+    """Run a cluster member that serves the HTTP API but runs no command.
 
-    The member joins the cluster described in FILE and replicates its state, but does not run a command.
+    The member joins the cluster described in FILE and keeps a copy of the cluster's state.
     """
     _run(options, None)
 
 
 class PassthroughCommand(click.Command):
-    """A Click command that requires `--` before the user's command, whose options are passed through unchanged."""
+    """A Click command that runs another program, whose command line must follow a `--` argument.
+
+    Everything after `--` is passed to that program unchanged.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the arguments, and raise a usage error if they do not include `--`.
@@ -145,9 +148,11 @@ def run(
 ) -> None:
     """Keep COMMAND running on exactly one of the machines in FILE.
 
-    If that machine fails, another one starts COMMAND within seconds, but only after the old process and all of its
-    children have stopped. COMMAND's environment includes FAILOVER_EPOCH (a number that never decreases),
-    FAILOVER_MEMBER, FAILOVER_HTTP and FAILOVER_TOKEN.
+    If that machine fails, another machine starts COMMAND within seconds. The new process starts only after the old
+    process and all of its children have stopped.
+
+    COMMAND receives the environment variables FAILOVER_EPOCH, FAILOVER_MEMBER, FAILOVER_HTTP and FAILOVER_TOKEN.
+    FAILOVER_EPOCH is a fencing token: a number that increases with each failover.
 
     Example: failover run office.toml -- python3 server.py --port 8080
     """

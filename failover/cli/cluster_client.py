@@ -107,7 +107,8 @@ def status(file: Path, at: str | None, as_json: bool) -> None:
     table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
     for head in ("machine", "role", "round trip", "voter"):
         table.add_column(head)
-    # Only the host communicates with every member, so other members cannot tell which of their peers are offline.
+    # Only the host communicates with every member. A missing connection therefore shows that a member is offline
+    # only if this status comes from the host, or if there is no host.
     knows_all = known["host"] in (None, known["member"])
     for each in known["members"]:
         is_offline = not each["is_connected"] and knows_all
@@ -161,7 +162,8 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
 def hand_over(file: Path, at: str | None, to: str) -> None:
     """Transfer the host role to another machine.
 
-    TO names the new host. If it is omitted, the cluster chooses the best up-to-date voter.
+    TO is the name of the new host. If TO is omitted, the cluster chooses the most suitable of the voting members
+    that are up to date.
     """
     Client(file, at).fetch("POST", "/hand-over" + (f"?to={quote(to, safe='')}" if to else ""), b"")
 

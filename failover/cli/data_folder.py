@@ -10,7 +10,7 @@ import platformdirs
 def data_folder() -> Path:
     r"""Return the user's data folder for failover. Raises RuntimeError if the account has no home folder.
 
-    Earlier versions used `AppData\Local\failover\failover` on Windows. That folder stays in use where it exists.
+    On Windows, earlier versions used `AppData\Local\failover\failover`. If that folder exists, it is returned.
     """
     earlier = platformdirs.user_data_path("failover")
     return earlier if earlier.is_dir() else platformdirs.user_data_path("failover", appauthor=False)

@@ -34,9 +34,11 @@ HEX_SHOWN_MAX = 64
 def decode(file: BinaryIO, keys: TextIO | None, as_json: bool) -> None:
     """Print the datagrams in a packet capture.
 
-    Each datagram is shown with its time, sender, receiver and messages. FILE is a capture written by the game
-    (FAILOVER_CAPTURE or settings.net.capture) or by tcpdump. A tcpdump capture is encrypted: have the game write a
-    key log (FAILOVER_KEY_LOG or settings.net.key_log), and pass that file with --keys.
+    Each datagram is shown with its time, sender, receiver and messages. FILE is a capture written by the game or
+    by tcpdump. To make the game write a capture, set FAILOVER_CAPTURE or settings.net.capture.
+
+    A tcpdump capture is encrypted, so decoding it requires the game's keys. Set FAILOVER_KEY_LOG or
+    settings.net.key_log to make the game write its keys to a file, and pass that file with --keys.
     """
     ring, console, counts = KeyRing(), Console(soft_wrap=True, highlight=False), Counter[str]()
     if keys is not None:

@@ -47,7 +47,8 @@ def configure_logging(level: str, file: Path | None, *, as_json: bool) -> None:
         except OSError as error:
             raise click.ClickException(f"{file}: {error.strerror}") from None
     elif as_json and isinstance(sys.stderr, io.TextIOWrapper):
-        sys.stderr.reconfigure(encoding="utf-8", errors="backslashreplace")  # JSON is UTF-8 in every locale
+        # JSON output must be UTF-8, regardless of the locale's encoding.
+        sys.stderr.reconfigure(encoding="utf-8", errors="backslashreplace")
     text = logging.Formatter("%(asctime)s %(levelname)-7s %(message)s")
     handler.setFormatter(_JsonFormatter() if as_json else text)
     logger = logging.getLogger("failover")
@@ -67,15 +68,17 @@ class _BufferedFileHandler(logging.handlers.RotatingFileHandler):
         super().emit(record)
 
     def doRollover(self) -> None:  # noqa: N802 - overrides the standard library's method
-        """Rotate the log files, unless another program on Windows has the current file open.
+        """Rotate the log files, unless the current file cannot be renamed.
 
-        In that case, keep appending to the current file. The base class would shift the backups and only then fail
-        to rename the open file, so each new line would discard one more backup and then be lost itself.
+        On Windows, a file cannot be renamed while another program has it open. This handler then keeps appending
+        to the file. The base class would delete the oldest backup first, and only then fail to rename the file. It
+        would repeat that attempt for every record, each time losing the record and one more backup.
         """
         if self.stream is not None:
             self.stream.close()
         try:
-            # Renaming the file to itself changes nothing, but fails on Windows if another program has it open.
+            # Test whether the file can be renamed, by renaming it to its current name. On Windows, this fails if
+            # another program has the file open.
             os.replace(self.baseFilename, self.baseFilename)
         except PermissionError:
             self.stream = self._open()
@@ -85,7 +88,10 @@ class _BufferedFileHandler(logging.handlers.RotatingFileHandler):
         super().doRollover()
 
     def flush(self) -> None:
-        """Flush only if the last record was at INFO or above. The base class calls this after every record."""
+        """Flush the file, but only if the last record's level was INFO or higher.
+
+        The base class calls this method after every record.
+        """
         if self._is_urgent:
             super().flush()
 

@@ -46,7 +46,11 @@ class Commands(click.Group):
         return [name for names in COMMANDS_BY_MODULE.values() for name in names]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Import and return the named command, or a stub if its dependencies are not installed."""
+        """Import and return the named command.
+
+        If a package that the command needs is not installed, return a stand-in command that explains how to
+        install it.
+        """
         for module, names in COMMANDS_BY_MODULE.items():
             if cmd_name in names:
                 try:

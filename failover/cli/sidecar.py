@@ -31,7 +31,7 @@ CLIENTS = {
 """The client library file for each language. Developers copy these files into their games."""
 PRESETS: dict[str, Callable[[], failover.Settings]] = {
     "default": failover.Settings,
-    "lan": failover.Settings,  # an alias, kept for compatibility
+    "lan": failover.Settings,  # another name for "default", kept for backward compatibility
     "wired": failover.Settings.wired,
     "internet": failover.Settings.internet,
     "steady": failover.Settings.steady,
@@ -41,8 +41,9 @@ PRESETS: dict[str, Callable[[], failover.Settings]] = {
 def _settings(context: click.Context, option: click.Parameter, given: str) -> failover.Settings:
     if given in PRESETS:
         settings = PRESETS[given]()
-        # A game learns the result of its request only when its own member applies the command. The host must
-        # therefore notify the other members of each commit without delay.
+        # A game receives the result of a request only when its own member applies the command. That member cannot
+        # apply the command until the host has announced the commit. Setting `notice_s` to 0 makes the host
+        # announce each commit immediately.
         return replace(settings, timing=replace(settings.timing, notice_s=0.0))
     try:
         return failover.Settings.from_toml(decode_text(Path(given).read_bytes()))
@@ -137,9 +138,12 @@ def sidecar(
 ) -> None:
     """Run a member for a game that is not written in Python.
 
-    The sidecar runs on the same computer as the game. Its first line of standard output is a JSON object with the
-    port and token that the game uses to connect to 127.0.0.1. The sidecar exits when the game does. Without
-    --create, --ticket or a storage file that contains a game, it waits for the game to specify what to open.
+    The sidecar runs on the same computer as the game, and exits when the game does. At startup, it prints one line
+    of JSON that contains a port and a token. The game connects to that port on 127.0.0.1 and authenticates with
+    the token.
+
+    The sidecar opens a game at startup if you pass --create, --ticket or a storage file that contains a game.
+    Otherwise, it waits for the game program to send a request to open one.
     """
     if client is not None:
         _write_client(client, output)

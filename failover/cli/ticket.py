@@ -46,8 +46,8 @@ def ticket(file: BinaryIO | None) -> None:
 def _read(file: BinaryIO | None) -> str:
     if file is None and stdin_is_terminal():
         return str(click.prompt("Ticket", hide_input=True))
-    # Read more than the longest valid ticket could take up, even with line breaks, so that the parser rejects
-    # oversized input instead of receiving a truncated ticket.
+    # The limit is larger than any valid ticket, even one with line breaks inserted. Input that reaches the limit
+    # is therefore still too long after truncation, and the parser rejects it as oversized.
     return read_text(file or sys.stdin.buffer, 4 * TEXT_SIZE_MAX)
 
 

@@ -83,13 +83,15 @@ def witness(
 ) -> None:
     """Run a witness, so that two-player games survive a crash.
 
-    With a witness as the third voter, one player can continue when the other crashes. The witness does not need
-    the game installed, and one process serves up to 64 games.
+    A witness is a member that votes but does not play. With a witness as the third voter, one player can continue
+    when the other crashes. The witness does not need the game installed, and one process serves up to 64 games.
 
-    Pass a TICKET for each game once. After a restart, the witness resumes all of its games. Other users of this
-    computer can see command-line arguments, so use --tickets-from or the FAILOVER_TICKETS variable to keep tickets
-    secret. To add a game while the witness is running, put a file containing its ticket into the "tickets"
-    subfolder of --folder.
+    To join a game, pass its TICKET. You need to do this only once, because the witness resumes all of its games
+    after a restart. To add a game while the witness is running, put a file containing the ticket into the
+    "tickets" subfolder of --folder.
+
+    Other users of this computer can see command-line arguments. To keep tickets secret, use --tickets-from or the
+    FAILOVER_TICKETS variable.
 
     Press Ctrl+C to stop. The witness remains a member of each game until a player removes it.
     """

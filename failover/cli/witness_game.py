@@ -1,7 +1,7 @@
-"""Runs the witness for one game of `failover witness`: opens it, logs its events and retries after errors.
+"""Runs the witness for one game of `failover witness`, logs its events and restarts it after errors.
 
-When a game ends, the reason is logged and the other games are unaffected. An obsolete storage file is renamed,
-never deleted.
+If the witness stops for good, the reason is logged. The witnesses for other games keep running. A storage file
+that is no longer needed is renamed, never deleted.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Options:
 
 @dataclass(frozen=True, slots=True)
 class NewTicket:
-    """A ticket to join with, and the callback that receives the result of trying it."""
+    """A ticket for joining a game, and a callback that is called with whether the ticket worked."""
 
     text: str
     done: TicketCallback
@@ -77,12 +77,16 @@ class WitnessedGame:
         """The running witness, or None while it is not open."""
 
     def use_ticket(self, ticket: NewTicket) -> None:
-        """Rejoin with this ticket, unless the witness is already connected to another member."""
+        """Use a new ticket to rejoin the game.
+
+        If the witness is already connected to another member, the ticket is not needed and is reported as
+        successful.
+        """
         if self.witness is not None and _has_connected_peer(self.witness):
             ticket.done(True)
             return
         if self._ticket is not None:
-            self._ticket.done(False)  # superseded by the newer ticket
+            self._ticket.done(False)  # report the earlier ticket as failed, because the new one replaces it
         self._ticket = ticket
         self._scope.cancel()
 
@@ -103,12 +107,13 @@ class WitnessedGame:
         try:
             return await self._run_witness()
         except StorageMissing:
-            # The witness never joined this game. Keep the storage file, so that an attempt with a later ticket
-            # reuses the private key in it.
+            # The witness never joined this game, so stop. Keep the storage file: it contains the witness's private
+            # key, which is reused if another ticket for this game arrives.
             return True
         except (BadTicket, NotAdmitted) as error:
             self._log.write(str(error))
-            # Discard the ticket and retry without it, because the witness may already be a member of this game.
+            # The ticket did not work, but the witness may already be a member of this game and need no ticket.
+            # Discard the ticket and retry.
             self._report_ticket_result(False)
             return False
         except (UsageError, StorageCorrupt) as error:
@@ -137,7 +142,7 @@ class WitnessedGame:
                 addresses=[f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in options.addresses],
                 settings=options.settings,
                 transport=transport,
-                # Leave Python's garbage collector alone, because a witness tolerates short pauses.
+                # Do not tune Python's garbage collector. Its short pauses do no harm to a witness.
                 surroundings=Surroundings(tends_garbage=False),
             ) as witness:
                 self.witness, self._retry_delay_s = witness, RETRY_FIRST_S
@@ -153,9 +158,10 @@ class WitnessedGame:
 
     @contextmanager
     def _storage(self) -> Iterator[tuple[failover.Storage, failover.UdpTransport | None]]:
-        """Open and yield the game's storage file and UDP socket, and close both on exit.
+        """Open the game's storage file and UDP socket, yield them as a pair, and close both on exit.
 
-        Without `--ports`, the socket is None and the library binds any free port itself.
+        If `--ports` was not given, None is yielded in place of the socket. The library then binds a free port
+        itself.
         """
         storage = failover.SqliteStorage(self._path)
         try:

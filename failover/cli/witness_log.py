@@ -1,7 +1,10 @@
 """Logs the events of a game that `failover witness` serves, one line per event.
 
-Member names are untrusted, but the library has already replaced any terminal control characters in them. Output is
-rate-limited, because on a server it goes to the system journal, and filling that would affect other programs.
+Member names are untrusted, but they are safe to print, because the library has already replaced any terminal
+control characters in them.
+
+Output is rate-limited. On a server, the output goes to the system journal, and a full journal would affect other
+programs.
 """
 
 from __future__ import annotations
@@ -56,7 +59,7 @@ class GameLog:
         self.write(f"{how}; listening on UDP port {witness.address.port}; other members: {others or 'unknown'}")
 
     async def follow(self, witness: failover.Witness) -> bool:
-        """Log the witness's events until it closes. Return True if it was removed from the cluster."""
+        """Log events until the witness closes. Return True if the witness was removed from the cluster."""
         was_removed = False
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._watch_storage, witness)

@@ -65,7 +65,9 @@ class WitnessServer:
         async with trio.open_nursery() as self._nursery:
             for name in self._stored():
                 self._start_game(name, None)
-            for _ in range(2):  # let the resumed games rebind their previous ports before new games pick one
+            # Yield to the tasks of the resumed games, so that they bind their previous ports before a new game can
+            # take one of those ports.
+            for _ in range(2):
                 await trio.lowlevel.checkpoint()
             for ticket in tickets:
                 self.use_ticket(ticket, self._record_ticket_result)

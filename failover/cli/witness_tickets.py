@@ -1,7 +1,7 @@
-"""Reads tickets for `failover witness`, from text or from files that are added to a folder while it runs.
+"""Reads tickets for `failover witness`, from text or from files in a watched folder.
 
-Tickets are secret and are never printed, even in part. A file is read once it has been unmodified for a moment. It
-is deleted if its ticket works, and renamed to `*.refused` otherwise.
+Tickets are secret and are never printed, even in part. A ticket file is read after it has stayed unchanged for
+`SETTLE_S` seconds. If the ticket works, the file is deleted. Otherwise, the file is renamed to `*.refused`.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ TEXT_MAX = TICKETS_MAX * 2 * TEXT_SIZE_MAX
 FILE_SIZE_MAX = 4 * TEXT_SIZE_MAX
 """Maximum size of a ticket file, allowing for line breaks that an email client may have inserted."""
 SETTLE_S = 1.0
-"""Seconds that a ticket file must stay unmodified before it is read, in case it is still being written.
+"""Seconds that a ticket file must stay unchanged before it is read.
 
-Empty files are skipped for the same reason.
+The delay avoids reading a file that is still being written. Empty files are skipped for the same reason.
 """
 REFUSED = ".refused"
 
@@ -39,8 +39,8 @@ class TicketFolder:
 
     Args:
         folder: The folder to watch. Created if it does not exist.
-        on_ticket: Called with each new ticket and a callback. It must later call that callback with True if the
-            ticket worked, or False if it did not.
+        on_ticket: Called as `on_ticket(ticket, done)` for each new ticket. It must later call `done(True)` if the
+            ticket worked, or `done(False)` if the ticket failed.
     """
 
     def __init__(self, folder: Path, on_ticket: Callable[[str, Callable[[bool], None]], None]) -> None:
@@ -48,7 +48,10 @@ class TicketFolder:
         self._folder = folder
         self._on_ticket = on_ticket
         self._seen: dict[Path, int] = {}
-        """The modification time of each ticket file when it was last read. A file is reread only if it changes."""
+        """The modification time that each ticket file had when it was last read.
+
+        A file is read again only if its modification time changes.
+        """
 
     def poll(self) -> None:
         """Process any new or modified ticket files. An unreadable folder is treated as empty."""

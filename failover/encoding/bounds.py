@@ -1,7 +1,9 @@
-"""Markers for `typing.Annotated` that bound a field of a message: the codec enforces them when it decodes.
+"""Markers for `typing.Annotated` that limit the size or range of a message's field.
 
-body: Annotated[bytes, MaxSize(65_536)]
-seat: Annotated[int, Range(0, 9)]
+The codec enforces the limits when it decodes a message. For example:
+
+    body: Annotated[bytes, MaxSize(65_536)]
+    seat: Annotated[int, Range(0, 9)]
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ It is the largest signed 64-bit integer, so that SQLite and most languages can r
 BYTES_SIZE_MAX = 1 << 20
 """The maximum length of a bytes or string field that has no `MaxSize` annotation.
 
-It equals the size of one batch of log entries.
+The limit is 1 MiB, which is also the maximum size of a batch of log entries.
 """
 TUPLE_ITEMS_MAX = 65_536
 FROZENSET_ITEMS_MAX = 64

@@ -1,8 +1,11 @@
 """Encodes and decodes messages using a strict subset of CBOR.
 
-A message is the array `[kind, field...]`, with the fields in declaration order. The decoder rejects tags, maps,
-indefinite lengths, trailing bytes and non-finite floats, because attacks on other decoders have exploited such
-features (CVE-2025-68131: shared references; CVE-2026-26209: nesting depth; hash collisions in map keys).
+A message is the array `[kind, field...]`. The kind is a number that identifies the message's class, and the fields
+follow in declaration order.
+
+The decoder rejects tags, maps, indefinite lengths, trailing bytes and non-finite floats. Attacks on other decoders
+have exploited CBOR features such as shared references (CVE-2025-68131), deep nesting (CVE-2026-26209) and map keys
+with colliding hashes.
 """
 
 from __future__ import annotations
@@ -29,8 +32,8 @@ def _refuse(*_: object) -> NoReturn:
     raise ValueError("CBOR tags and maps are not allowed")
 
 
-# The CBOR tags that cbor2 decodes by itself. They must be rejected one by one, because cbor2 calls `tag_hook` only
-# for other tags.
+# The CBOR tags that cbor2 has built-in decoders for. cbor2 does not call `tag_hook` for these tags, so the hook
+# cannot reject them. Each one gets a replacement decoder that raises an error instead.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 _REFUSED_TAGS: dict[int, Callable[..., Any]] = dict.fromkeys(_KNOWN_TAGS, _refuse)
 _decoder = partial(
@@ -44,16 +47,19 @@ _decoder = partial(
     strict_hashable_types=True,
 )
 _DECODE_ERRORS = (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError)
-# Decode a trivial value now, so that a cbor2 version that lacks these options fails at import. Otherwise, valid
-# data would be reported as corrupt later.
+# Decode a trivial value now, so that the import fails if the installed cbor2 does not support the options above.
+# Without this check, every later call would fail, and valid data would be reported as corrupt.
 _decoder(io.BytesIO(b"\0")).decode()
 
 
 def load_untrusted(data: bytes) -> Any:
-    """Decode `data` as exactly one CBOR item made of integers, floats, bytes, strings, lists, booleans and None.
+    """Decode `data`, which must contain exactly one CBOR item.
 
-    Raises MalformedBytes for anything else, except CBOR's other simple values, such as "undefined". Checking for
-    those here would double the cost, and every message decoder rejects them anyway.
+    The item can consist of integers, floats, bytes, strings, lists, booleans and None. Other types raise
+    MalformedBytes.
+
+    CBOR's remaining "simple values", such as `undefined`, are an exception: this function lets them through.
+    Checking for them here would double the decoding time, and every message decoder rejects them anyway.
     """
     stream = io.BytesIO(data)
     try:
@@ -96,8 +102,10 @@ class Codec:
     def decode_untrusted(self, data: bytes) -> object:
         """Decode a message, checking the type and the bounds of every field.
 
-        Raises MalformedBytes if a check fails or the class's constructor rejects the values, and its subclass
-        UnknownKind if no class has the message's kind.
+        Raises:
+            MalformedBytes: If a check fails, or if the message class's constructor rejects the values.
+            UnknownKind: If no class is registered for the message's kind number. This is a subclass of
+                MalformedBytes.
         """
         return self._from_array(load_untrusted(data))
 

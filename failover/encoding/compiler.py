@@ -1,11 +1,13 @@
 """Compiles a message class's type hints into two functions that convert instances to and from plain lists.
 
-The functions are generated as source code, as `dataclasses` does. A message with ten entries has fifty fields, and
-one function call per field would cost more than encrypting it. The generated source contains only numbers and
-names from the library's own classes, never data from the network.
+Like `dataclasses`, this module generates the functions as source code. Generated code is fast because it avoids a
+function call for each field. A message with ten log entries has fifty fields, and fifty calls would take longer
+than encrypting the message.
 
-Supported types: int, bool, float, bytes, str, NewTypes of them, `X | None`, `tuple[X, ...]`, `tuple[X, Y]`,
-`frozenset[X]`, dataclasses and NamedTuples, and `Annotated[..., MaxSize(n)]` or `Annotated[..., Range(a, b)]`.
+The generated source contains only numbers and names from the library's own classes, never data from the network.
+
+Supported types: int, bool, float, bytes, str, NewTypes of those five types, `X | None`, `tuple[X, ...]`, `tuple[X,
+Y]`, `frozenset[X]`, dataclasses, NamedTuples, `Annotated[..., MaxSize(n)]` and `Annotated[..., Range(a, b)]`.
 """
 
 from __future__ import annotations

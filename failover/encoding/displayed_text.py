@@ -1,8 +1,10 @@
 """Sanitizes untrusted strings for display, such as member names and the titles of games on the LAN.
 
-A sanitized string cannot move the cursor or reverse the text direction, and a sanitized title has no invisible
-characters. Look-alike characters are not detected. The character ranges are listed here because the tables in
-`unicodedata` differ between Python versions.
+A sanitized string cannot move the terminal's cursor or reverse the text direction. Titles also have their
+invisible characters removed. Characters that merely look like other characters are not detected.
+
+This module defines its own character ranges instead of using `unicodedata`, whose tables differ between Python
+versions.
 """
 
 from __future__ import annotations
@@ -10,7 +12,7 @@ from __future__ import annotations
 _CONTROLS = (
     (0x0000, 0x001F),  # ASCII controls, including line breaks and terminal escapes
     (0x007F, 0x009F),
-    (0x061C, 0x061C),  # this range and the next three include text direction controls
+    (0x061C, 0x061C),  # U+061C to U+2069 (four ranges): characters that control the text direction
     (0x200E, 0x200F),
     (0x2028, 0x202E),
     (0x2066, 0x2069),
@@ -19,14 +21,14 @@ _CONTROLS = (
 )
 """The code point ranges of control characters.
 
-Never change these ranges. Member names are filtered with them before the names enter the replicated state, and
-that state must be identical on all members, whichever library version they run.
+Never change these ranges. They are used to sanitize member names, which are then stored in the replicated state.
+If two library versions used different ranges, their members could end up with different states.
 """
 
 _INVISIBLE = (
     (0x00AD, 0x00AD),  # soft hyphen
     (0x034F, 0x034F),
-    (0x115F, 0x1160),  # Hangul fillers, which render as blanks, as do U+3164 and U+FFA0 below
+    (0x115F, 0x1160),  # Hangul fillers, which render as blanks (U+3164 and U+FFA0 below are two more)
     (0x17B4, 0x17B5),
     (0x180B, 0x180F),
     (0x200B, 0x200D),
