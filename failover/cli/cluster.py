@@ -36,7 +36,8 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 @click.option(
     "--expect",
     type=click.IntRange(1, 7),
-    help="Maximum number of machines. Use this if a DNS name in --members resolves to several machines.",
+    help="Maximum number of machines in the cluster. Set this if a DNS name in --members resolves to several "
+    "machines.",
 )
 @click.option("--name", help="The cluster's name.  [default: FILE without its extension]")
 def init(file: Path, members: str, expect: int | None, name: str | None) -> None:
@@ -62,8 +63,8 @@ def init(file: Path, members: str, expect: int | None, name: str | None) -> None
     )
     if group.machines % 2 == 0:
         click.echo(
-            f"Note: a cluster of {group.machines} machines tolerates no more failures than a cluster of "
-            f"{group.machines - 1}."
+            f"Note: {group.machines} machines tolerate no more failures than {group.machines - 1}, because "
+            "a majority must stay online."
         )
 
 
@@ -73,7 +74,8 @@ def machine_options(command: _F) -> _F:
         click.option(
             "--http",
             metavar="[ADDRESS:]PORT",
-            help="Where the HTTP API listens.  [default: 127.0.0.1, UDP port + 1]",
+            help="Address and port on which the HTTP API listens.  [default: 127.0.0.1, on the port after the "
+            "UDP port]",
         ),
         click.option(
             "--ephemeral",

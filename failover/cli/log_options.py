@@ -28,8 +28,8 @@ def log_options(command: _F) -> _F:
         click.option(
             "--log-file",
             type=click.Path(dir_okay=False, path_type=Path),
-            help="Write the log to this file, rotating at 10 MB and keeping five files.  [default: standard "
-            "error]",
+            help="Write the log to this file. A new file is started every 10 MB, and the latest five are kept. "
+            " [default: standard error]",
         ),
         click.option("--log-level", type=click.Choice(list(LEVELS)), default="info", show_default=True),
     ):

@@ -74,7 +74,8 @@ def _write_client(language: str, output: Path | None) -> None:
 @click.option(
     "--storage",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Save the game in this file, and resume it on the next start.  [default: in memory]",
+    help="Save the game in this file. If the file already contains a game, resume that game.  [default: in "
+    "memory]",
 )
 @click.option("--name", default="player", show_default=True, help="The name shown to other players.")
 @click.option(
@@ -82,19 +83,20 @@ def _write_client(language: str, output: Path | None) -> None:
     callback=_settings,
     default="default",
     show_default=True,
-    help="A preset (default, wired, internet or steady) or a TOML file. Use the same settings on all members.",
+    help="The name of a preset (default, wired, internet or steady), or the path of a TOML settings file. Use "
+    "the same settings on all members.",
 )
 @click.option(
     "--bind",
     default="::",
     show_default=True,
-    help="The address to listen on for other members. 127.0.0.1 accepts only this computer.",
+    help="The address to listen on for other members. With 127.0.0.1, only members on this computer can connect.",
 )
 @click.option(
     "--udp-port",
     type=click.IntRange(0, 65_535),
     default=0,
-    help="UDP port for other members.  [default: any free port]",
+    help="UDP port that other members connect to.  [default: any free port]",
 )
 @click.option(
     "--address",
@@ -111,7 +113,8 @@ def _write_client(language: str, output: Path | None) -> None:
 @click.option(
     "--ready-file",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Also write the port and token to this file, which only you can read.",
+    help="Write the sidecar's port and token to this file as well as to standard output. Only your user "
+    "account can read the file.",
 )
 @click.option(
     "--client",
@@ -121,8 +124,8 @@ def _write_client(language: str, output: Path | None) -> None:
 @click.option(
     "--output",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="With --client, write the client library to this file. Prefer this to > in Windows PowerShell, which "
-    "writes UTF-16.",
+    help="With --client, write the client library to this file. In Windows PowerShell, use this option instead "
+    "of redirecting with >, which produces a UTF-16 file.",
 )
 @log_options
 def sidecar(

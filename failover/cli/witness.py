@@ -69,7 +69,10 @@ def _ports(context: click.Context, option: click.Parameter, given: str | None) -
     "repeated.",
 )
 @click.option(
-    "--settings", "settings_file", type=click.File("rb"), help="A TOML file with the settings that the games use."
+    "--settings",
+    "settings_file",
+    type=click.File("rb"),
+    help="A TOML file with the same library settings as the players use.",
 )
 def witness(
     tickets: tuple[str, ...],
