@@ -76,7 +76,7 @@ class Checked(Generic[View]):
         if self._digest != self._copy.digest():
             where = difference(self._machine, self._copy) or "the digests differ"
             raise Violation(
-                f"the two copies of the state machine differ after {what}: {where}. {DETERMINISM_HINT}"
+                f"{what} left the two copies of the state machine in different states: {where}. {DETERMINISM_HINT}"
             )
         if self._applied % self._restore_every == 0:
             self._copy = self._restored(what)

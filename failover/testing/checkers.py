@@ -38,9 +38,9 @@ def quorum_of(membership: Membership, agreeing: Collection[MemberId]) -> bool:
 
 
 class OneHost:
-    """Checks that there is at most one host at any instant, and at most one new host per term.
+    """Checks that no two members are host at once, and that each term has at most one host session.
 
-    A member also must not become the host twice in the same term.
+    A host session is an uninterrupted period in which one member is the host.
     """
 
     def __init__(self) -> None:

@@ -174,8 +174,7 @@ class ExactlyOnce:
             raise Violation(f"request {_format_key(which)} received a reply but was never applied")
         if self._reply[which] != reply:
             raise Violation(
-                f"request {_format_key(which)} received {reply!r}, expected the state machine's reply "
-                f"{self._reply[which]!r}"
+                f"request {_format_key(which)} received the reply {reply!r}, expected {self._reply[which]!r}"
             )
 
 
