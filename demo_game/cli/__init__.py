@@ -1,6 +1,7 @@
 """The `demo-game` command line.
 
-Every option has a useful default. Errors are reported as one line that suggests a fix, with a nonzero exit status.
+Every option has a useful default. After an error, the program prints one line that suggests a fix, and exits with
+a nonzero status.
 """
 
 from __future__ import annotations
@@ -31,10 +32,10 @@ class _Commands(click.Group):
     """A command group that loads commands lazily and reports expected errors in one line, without a traceback."""
 
     def main(self, *args: Any, **options: Any) -> Any:
-        """Run the command line, unless this process was started as a member's watchdog.
+        """Run the command line, or act as a watchdog if this process was started as one.
 
-        An executable that was packaged with PyInstaller or a similar tool starts a second copy of itself as the
-        watchdog, which reports a crash of the game to the other members.
+        A watchdog is a helper process that notifies the other members if the game crashes. If the game was
+        packaged with PyInstaller or a similar tool, the watchdog is a second copy of the game's own executable.
         """
         if getattr(sys, "frozen", False) or "__compiled__" in globals():
             from failover import freeze_support  # noqa: PLC0415 - importing it always would delay the window
@@ -124,5 +125,6 @@ def main() -> None:
     Options given without a command apply to `menu`, for example: demo-game --name Ada --size 960x540
     """
     for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, io.TextIOWrapper):  # a pipe may use a legacy code page that cannot encode every name
+        # A pipe may use a legacy encoding that lacks some of the characters in player names.
+        if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="replace")

@@ -24,8 +24,9 @@ _FILE = click.Path(path_type=Path)
 def verify(files: tuple[Path, ...]) -> None:
     """Re-run the game in each replay FILE and check that the file is intact.
 
-    Checking a single file detects corruption and simple edits, but not a forgery with recomputed checksums. To
-    detect that, pass several players' files of the same game; they are also compared with each other.
+    Checking a single file detects corruption and simple edits. However, a forger can edit a file and recompute its
+    checksums. To detect such a forgery, pass the files that several players saved from the same game. The command
+    then also compares the files with each other.
     """
     problems: list[str] = []
     valid: list[tuple[Path, Replay]] = []

@@ -39,10 +39,10 @@ def menu(**options: Any) -> None:
 
 
 def _table(options: dict[str, Any]) -> tuple[SessionConfig, tuple[Command, ...]]:
-    """Return the settings and the lobby setup commands for a game that is started from the menu.
+    """Return the session settings and lobby setup commands for a game started from the menu.
 
-    The settings name a new data folder. The list of commands is empty, because the player sets up the lobby in the
-    window.
+    Each game gets a new data folder. There are never any setup commands, because the player sets up the lobby in
+    the window.
     """
     from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 

@@ -104,7 +104,7 @@ player_options = _combine(
     click.option("--linger", type=click.FloatRange(0), default=0.0, hidden=True),
     click.option("--report", type=click.Path(path_type=Path, allow_dash=True), hidden=True),
 )
-"""Options for the local player, including the network and storage options."""
+"""A decorator that adds the command-line options for the local player, network and storage."""
 
 
 def game_options(*, alone: bool) -> Callable[[Function], Function]:
@@ -224,7 +224,11 @@ window_options = _combine(
 
 
 def read_ticket(text: str | None) -> str | None:
-    """Read the ticket or short code from the argument, a file, standard input, the environment or a prompt."""
+    """Return the ticket or short code that the user supplied.
+
+    `text` is the command-line argument: the value itself, `@FILE` to read a file, or `-` to read standard input.
+    Without an argument, use the FAILOVER_TICKET environment variable, or else prompt the user.
+    """
     if text == "-":
         text = _decode(sys.stdin.buffer.readline())
     elif text and text.startswith("@"):

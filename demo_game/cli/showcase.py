@@ -75,8 +75,8 @@ def showcase(
 ) -> None:
     """Run a game on this computer, take its host down, and print how long each host migration took.
 
-    By default the host quits once, is killed once and is frozen once. If you pass any of --quits, --kills and
-    --freezes, the other two default to 0.
+    By default, the host is taken down three times: it quits, it is killed and it is frozen. If you pass --quits,
+    --kills or --freezes, the options that you leave out default to 0.
     """
     counts = {name: options[name] for name in ("quits", "kills", "freezes")}
     default = 1 if all(count is None for count in counts.values()) else 0
@@ -102,7 +102,10 @@ def showcase(
 
 
 def _report(path: Path, show: ShowcaseConfig, windows: int) -> None:
-    """Run the system checks and the showcase (as text, then in windows if possible), and write the report."""
+    """Run the system checks and the showcase, and write a report of the results to `path`.
+
+    The showcase first runs in text mode. Unless `windows` is 0, it then runs again with that many player windows.
+    """
     click.echo("This takes up to five minutes. If windows open, please leave them alone.", err=True)
     shows = [("showcase as text", reports.show(lambda: run(replace(show, plain=True))))]
     if windows:

@@ -44,9 +44,11 @@ def host(**options: Any) -> None:
 def join(ticket: str | None, **options: Any) -> None:
     """Join a friend's game.
 
-    TICKET is a ticket, or a short code such as K7QF-3MDA if you are on the same network. Use @FILE to read it from
-    a file or - to read it from standard input. If you omit TICKET, it is taken from FAILOVER_TICKET or you are
-    prompted for it, which keeps it out of your shell history.
+    TICKET is the invitation from your friend. If you are on the same network, you can use a short code such as
+    K7QF-3MDA instead. Pass @FILE to read the ticket from a file, or - to read it from standard input.
+
+    To keep the ticket out of your shell history, omit TICKET. The command then reads the FAILOVER_TICKET
+    environment variable, or prompts you for the ticket.
     """
     run_session(options, ticket=cli_options.read_ticket(ticket))
 

@@ -21,8 +21,9 @@ _SQLITE_SUFFIXES = ("", "-wal", "-shm", "-journal")
 def home() -> Path:
     """Return the root folder for all of the game's data. Raises OSError if the user has no home folder."""
     try:
-        # Earlier versions stored their data in AppData\Local\hexhold\hexhold on Windows. Keep using that folder if
-        # it exists, because the list of saved games refers to it by absolute paths.
+        # On Windows, earlier versions of the game stored their data in AppData\Local\hexhold\hexhold. Keep using
+        # that folder if it exists. The folder cannot simply be moved, because the list of saved games holds
+        # absolute paths.
         earlier = platformdirs.user_data_path("hexhold")
         return earlier if earlier.is_dir() else platformdirs.user_data_path("hexhold", appauthor=False)
     except RuntimeError:  # HOME is not set, and the system has no account entry for the user

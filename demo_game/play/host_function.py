@@ -1,7 +1,8 @@
 """The host's duties: running the turn timer, moving the bots and detecting disconnected players.
 
-Pure functions of the table and the time decide what to propose and when, and simple loops submit their decisions.
-All the state they need is in the table, so a new host continues where the old one stopped.
+Pure functions decide which command to propose and when. Their inputs are the replicated game state (the `Table`)
+and the current time. Simple loops call these functions and propose the commands. Because the state is replicated,
+a new host continues where the old host stopped.
 """
 
 from __future__ import annotations
@@ -33,13 +34,14 @@ from demo_game.table.commands import (
 from demo_game.table.table import Phase, Standing, Table, bots_give_up, playing, substitute_bot
 
 SLEEP_GAP_MS = 2_000
-"""If two polls of the table are this many milliseconds apart, the turn timer is rewound to the first.
+"""Shortest gap between two polls of the game state that counts as an interruption, in milliseconds.
 
-Polls are normally 50 ms apart, so such a gap means that the computer was asleep or that commits stalled.
+The host normally polls every 50 ms, so such a gap means that the computer was asleep or that commits stalled. The
+host then rewinds the turn timer to its value before the gap.
 """
 
 Present = Callable[[], frozenset[bytes] | None]
-"""A callback that returns the IDs of the connected members, or None if they are not known yet."""
+"""A callback that returns the IDs of the connected members, or None while the member is still opening."""
 IsPaused = Callable[[], bool]
 """A callback that returns True while the local player has paused the bots."""
 
@@ -55,7 +57,8 @@ class Pace:
     tick_ms: int = 5_000
     """Interval at which the host commits the elapsed turn time to the replicated state.
 
-    A new host resumes the timer from the last commit, so a host migration can extend a turn by up to this much.
+    A new host resumes the timer from the last committed value. A host migration can therefore make a turn longer
+    by up to one interval.
     """
     poll_ms: int = 50
     """Interval at which the host polls the table for changes."""
@@ -111,11 +114,11 @@ def _is_waited_for(table: Table) -> bool:
 
 
 def after_sleep(table: Table, polled_ms: int, now_ms: int) -> Plan | None:
-    """Return a plan that rewinds the turn timer if the host has not polled for a long time, or else None.
+    """Return a plan that rewinds the turn timer after a long gap between polls, or None otherwise.
 
-    The timer is set back to its value at the last poll, `polled_ms`. Cluster time keeps counting while the
-    computer sleeps, and a solo player is still the host after waking. The player could not move during the gap, so
-    the gap must not count against their turn.
+    Such a gap occurs when the computer sleeps during a solo game. The player's member is still the host after
+    waking, and the turn timer has kept running. The player could not move during the gap, so the timer is set back
+    to its value at `polled_ms`, the time of the previous poll.
     """
     if now_ms - polled_ms < SLEEP_GAP_MS or table.enforced_limit_ms is None:
         return None
@@ -159,8 +162,11 @@ def server(
 ) -> Callable[[failover.Host], Awaitable[None]]:
     """Return the `serve` function that runs while this member is the host.
 
-    `present` reports the connected members. `is_paused` only takes effect in a solo game, so that one player
-    cannot hold up the others.
+    Args:
+        pace: The delays for the host's automatic actions.
+        present: Returns the IDs of the connected members.
+        is_paused: Returns True while the local player has paused the game. Pausing works only in a solo game, so
+            that one player cannot keep other players waiting.
     """
 
     async def serve(host: failover.Host) -> None:
@@ -179,8 +185,9 @@ async def _propose_request(request: failover.Request) -> None:
     try:
         await request.propose()
     except failover.NotHost:
-        # NotHost has two possible causes here. If this member is no longer the host, the sender retries the
-        # request with the next host. If too many proposals are waiting for a quorum, refuse the request.
+        # Either too many proposals are waiting for a quorum, or this member is no longer the host. In the first
+        # case, refuse the request. In the second case, `refuse` raises NotHost too, and the sender retries the
+        # request with the next host.
         with suppress(failover.NotHost):
             request.refuse("the host is busy; try again in a moment")
 
@@ -198,9 +205,9 @@ async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaus
             wait_ms = pace.poll_ms if todo.due_ms is None else min(pace.poll_ms, todo.due_ms - now_ms)
             await trio.sleep(max(1, wait_ms) / 1_000)
         elif not await _try_commit(host, todo.command):
-            # The command was not accepted. Usually a player moved first, and the next iteration plans from the new
-            # table. But if `GiveUp` failed although the table is unchanged, some member runs an older version that
-            # lacks this command, so the bots must stop conceding and play on.
+            # The command was not accepted. Usually a player's move was applied first, and the next iteration makes
+            # a new plan. `GiveUp` can also fail while the game state is unchanged. That means that some member
+            # runs an older version without this command, so the bots stop trying to concede and keep playing.
             gives_up &= not (isinstance(todo.command, GiveUp) and _table(host) is table)
             await trio.sleep(pace.poll_ms / 1_000)
 
@@ -219,8 +226,8 @@ async def _try_commit(host: failover.Host, command: Command) -> bool:
     try:
         reply = await host.commit(encode_order(Order(command)))
     except (failover.NotHost, failover.OutcomeUnknown):
-        # If this member is no longer the host, this task is about to be canceled, and the next host will propose
-        # any command that is due.
+        # Dropping the command is safe. If this member has lost the host role, this task is about to be canceled.
+        # The next host then proposes any command that is still due.
         return False
     return not isinstance(decode_reply_untrusted(reply), Refused)
 

@@ -1,10 +1,10 @@
-"""A player's journal: a JSON Lines file of the replies received, the commands applied and the member's events.
+"""A player's journal: a JSON Lines file of received replies, applied commands and member events.
 
-Each line is flushed to the operating system before the program acts on it, so the journal survives a process
-crash. It is not synced to disk, because it is only evidence for the tests and the showcase.
+Each record is flushed to the operating system before the program continues, so the journal survives a process
+crash. The file is not synced to disk, because only the tests and the showcase read it.
 
-Timestamps come from `time.perf_counter`, which all processes on a computer share. `time.monotonic` would advance
-in steps of 15.6 ms on Windows before Python 3.13.
+Timestamps come from `time.perf_counter`, a clock that all processes on a computer share. `time.monotonic` is too
+coarse: on Windows before Python 3.13, it advances in steps of 15.6 ms.
 """
 
 from __future__ import annotations

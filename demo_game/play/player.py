@@ -1,7 +1,7 @@
 """An automatic player that takes a seat, gets ready, plays like a bot and then requests a rematch.
 
-The next request is a pure function of the current table. The loop sends the request and writes the reply to the
-journal before acting on it.
+`next_request` chooses each request from the current game state, and has no side effects. `play` sends the requests
+in a loop, and writes each reply to the journal before it continues.
 """
 
 from __future__ import annotations
@@ -34,15 +34,16 @@ from demo_game.table.commands import (
 from demo_game.table.table import Phase, Seat, Standing, Table
 
 NONCES = 64
-"""Number of candidate nonces (a player's contributions to the random seed) to generate per game.
+"""Number of candidate nonces that a player generates for each game.
 
-This is enough for a solo player to find a nonce whose seed gives them the first turn.
+A nonce is a player's secret contribution to the game's random seed, which also determines the turn order. In a
+solo game, the player looks for a nonce that lets them move first. This many candidates are enough to find one.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Player:
-    """A player's identity, the secret behind their share of the random seed, and their autoplay settings."""
+    """A player's identity, secret and settings for automatic play."""
 
     member: bytes
     name: str
@@ -51,11 +52,14 @@ class Player:
     pace_s: float = 0.3
     """Delay between two requests, in seconds."""
     heartbeat_s: float | None = None
-    """If set, send a no-op request after this many idle seconds. Used to measure failover time."""
-    secret: bytes = field(default_factory=lambda: secrets.token_bytes(32))
-    """The secret from which this player's nonces (contributions to each game's random seed) are derived.
+    """If set, the player sends a no-op request whenever it has been idle for this many seconds.
 
-    Each process generates a new secret.
+    The replies show when a host is available, so the duration of a host migration can be measured.
+    """
+    secret: bytes = field(default_factory=lambda: secrets.token_bytes(32))
+    """Random bytes from which this player derives a nonce for each game.
+
+    A nonce is a player's contribution to the game's random seed. Each process generates a new secret.
     """
     linger_s: float = 0.0
     """Delay in seconds before starting a game or a rematch, so that viewers can read the lobby or the result."""
@@ -71,11 +75,12 @@ class Player:
             yield hashlib.sha256(self.secret + game.to_bytes(4, "big") + choice).digest()[: luck.NONCE_SIZE]
 
     def ready(self, table: Table) -> Ready:
-        """Return the `Ready` command, which carries the hash of the nonce that this player will reveal later.
+        """Return the `Ready` command, which carries the hash of this player's nonce.
 
-        The players' nonces determine the game's random seed. In a solo game there is only one nonce, so pick one
-        that gives the player the first turn. Otherwise the player would have to wait for the bots, and could lose
-        a third of their land before their first move.
+        The players reveal their nonces when the game starts. The nonces determine the random seed, and the seed
+        determines the turn order. A solo game has only one nonce, so this method picks a nonce that lets the
+        player move first. Otherwise the bots could take a third of the player's land before the player's first
+        move.
         """
         place = table.seat_of(self.member, self.number)
         nonces = list(self.nonces(table.game))
@@ -84,9 +89,10 @@ class Player:
         return Ready(luck.nonce_hash(nonces[0], self.member, self.number))
 
     def nonce(self, table: Table) -> bytes | None:
-        """Return the nonce whose hash this player sent with `Ready`.
+        """Return the nonce whose hash this player sent in the `Ready` command.
 
-        Returns None if the player is not ready, or if an earlier process with a different secret sent the hash.
+        Returns None if the player is not ready. Also returns None if the process has restarted since it sent the
+        hash, because the secret behind that nonce was lost.
         """
         seat = table.seats[table.seat_of(self.member, self.number)]
         for nonce in self.nonces(table.game):
@@ -96,7 +102,10 @@ class Player:
 
 
 def _first_seat(table: Table, nonce: bytes) -> int:
-    """Return the index of the seat that would move first if `nonce` alone determined the random seed."""
+    """Return the index of the seat that would move first if `nonce` were the game's only nonce.
+
+    The players' nonces determine the random seed, and the seed determines the turn order.
+    """
     return rules.seating(luck.seed_of([nonce], table.game + 1), len(table.seats))[0]
 
 
@@ -140,7 +149,8 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
     A request that is in flight at cancellation may still be applied, although the journal has no reply for it.
     """
     journal.write("player", member=player.member.hex(), name=player.name)
-    # Start at a random serial number, so that a restarted player never sends the same bytes as before.
+    # The serial number makes each request unique. Start at a random number, so that a restarted player does not
+    # reuse the numbers from before the restart.
     serial = secrets.randbits(48)
     replied_at = trio.current_time()
     while True:
@@ -169,9 +179,11 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
 async def send_order(member: failover.Member, order: Order, journal: Journal) -> bool:
     """Send an order (a player's command) to the host, and return True if it was accepted.
 
-    The reply is written to the journal. If the host fails while the request is in flight, the next host sends the
-    reply. If the outcome is unknown, retrying is safe: a move carries its turn and step numbers, so it cannot be
-    applied twice.
+    The reply is written to the journal. If the host fails while the request is in flight, the next host replies
+    instead.
+
+    The caller may safely resend a move whose outcome is unknown. Each move states the point in the game at which
+    it applies, so the state machine refuses a duplicate.
     """
     body = encode_order(order)
     try:

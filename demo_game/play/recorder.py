@@ -25,10 +25,10 @@ from demo_game.table.machine import Applied, Observer, digest_of, whole_ms
 from demo_game.table.table import Phase, Table
 
 ORDERS_SIZE_MAX: Final = 8 * 2**20
-"""Limit on the total size of the recorded orders (the players' encoded commands), in bytes.
+"""Maximum total size of the commands in one recording, in bytes.
 
-The limit stops a player from filling other players' memory with long orders, and keeps the replay file below its
-maximum size.
+Every member records every player's commands. Without a limit, one player could exhaust the other members' memory
+by sending long commands. The limit also keeps the replay file below its maximum size.
 """
 ORDER_SIZE_MAX: Final = 65_535
 """Size in bytes of the largest command that a replay file can hold.
@@ -54,8 +54,9 @@ class _Recording:
 class GameRecorder(Observer):
     """Records the log entries of the current game.
 
-    A recording runs from one accepted `Start` command to the next. A member that joins mid-game records from the
-    snapshot it received. Nothing is recorded in the lobby, but the previous game's replay remains available.
+    Each accepted `Start` command begins a new recording. If the member joins in the middle of a game, the
+    recording begins with the snapshot that the member receives. Between games, nothing is recorded, and the
+    previous game's replay remains available.
     """
 
     def __init__(self) -> None:
@@ -65,7 +66,8 @@ class GameRecorder(Observer):
     def applied(self, entry: Applied) -> None:
         """Add an applied log entry to the recording.
 
-        The entry is skipped if the recording is full, or if the table is in the lobby both before and after it.
+        Nothing is added once the recording is full. Entries in the lobby are skipped too, except for the entry
+        that starts a game.
         """
         recording = self._recording
         if entry.before.phase is Phase.LOBBY:
@@ -94,9 +96,10 @@ class GameRecorder(Observer):
             recording.orders_size, recording.chain, recording.last = size, chain, applied.after
 
     def restored(self, table: Table) -> None:
-        """Discard the recording after the state has been restored from a snapshot, and begin a new one.
+        """Discard the current recording, because a snapshot has replaced the game state with `table`.
 
-        If the table is in the lobby, the new recording begins with the next game. Otherwise it begins immediately.
+        If `table` is in the lobby, recording resumes when the next game starts. Otherwise a new recording begins
+        immediately.
         """
         recording = None if table.phase is Phase.LOBBY else _recording(table)
         with self._lock:

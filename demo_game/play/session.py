@@ -1,6 +1,7 @@
-"""A game session: opens a failover member, plays through it and shuts it down gracefully.
+"""Runs a game session: opens a `failover.Member`, plays the game and closes the member cleanly.
 
-Ctrl+C and SIGTERM end the session. If this member is the host, it hands over to another member on the way out.
+Ctrl+C and SIGTERM end the session. If this member is the host, it transfers the host role to another member before
+it closes.
 """
 
 from __future__ import annotations
@@ -37,7 +38,10 @@ SAVE_POLL_INTERVAL_S = 0.02
 The interval is short because automatic players start a rematch soon after a game ends.
 """
 INVITE_USES = 64
-"""Number of uses per ticket or short code, enough for all players and spectators to share one."""
+"""Number of times that a ticket or short code can be used.
+
+The number is high enough that all players and spectators can join with the same ticket or code.
+"""
 CODE_VALID_S = 86_400.0
 """Seconds for which a headless host's short code stays valid.
 
@@ -60,9 +64,9 @@ class SessionConfig:
     pace: Pace = field(default_factory=Pace)
     journal: Journal = field(default_factory=Journal)
     plays: Callable[[bytes], Player] | None = None
-    """Creates an automatic player from the member ID, to make the moves in this session's window.
+    """If set, an automatic player makes the moves in the window instead of a human.
 
-    None means that a human plays.
+    The value is a function that takes the member ID and returns the automatic player.
     """
     save_replay: Path | None = None
     """If set, save a replay to this file after each game and when the session ends."""
@@ -72,15 +76,15 @@ class SessionConfig:
 async def open_session(
     config: SessionConfig, agreement: Agreement | None = None
 ) -> AsyncIterator[failover.Member]:
-    """Open a member for a game session.
+    """Open a member for a game session, and close it when the block exits or is canceled.
 
-    On exit or cancellation, the member hands the host role to another member if it is the host. The player keeps
+    If the member is the host, it transfers the host role to another member before it closes. The player keeps
     their seat and can resume later.
 
     Args:
         config: The session's settings.
-        agreement: Collects the state digests that the other members broadcast, to check that all replicas agree.
-            This member broadcasts its own digests even if this is None.
+        agreement: Collects the hashes of the game state that the other members broadcast, and compares them with
+            this member's hashes. Even if `agreement` is None, this member broadcasts its own hashes.
     """
     config.data.mkdir(parents=True, exist_ok=True)
     agreement = agreement or Agreement()
@@ -114,9 +118,9 @@ async def open_session(
 
 
 async def _exchange_digests(member: failover.Member, agreement: Agreement) -> None:
-    """Exchange state digests with the other members until this member closes.
+    """Exchange hashes of the game state with the other members until this member closes.
 
-    `Closed` is suppressed here, because other tasks report why the member closed.
+    This task suppresses the `Closed` exception, because other tasks already report why the member closed.
     """
     with suppress(failover.Closed):
         while True:
@@ -199,10 +203,11 @@ async def headless(
 
     Args:
         config: The session's settings.
-        player_of: Creates the player from the member ID.
-        setup_commands: Lobby setup commands, sent once after the table's creator has taken a seat.
-        output: Called with each line of the joining instructions, starting with `Ticket: ...`. If None, the
-            instructions are not printed.
+        player_of: A function that takes the member ID and returns the automatic player.
+        setup_commands: Commands that set the options and add bots. They are sent only if this session creates the
+            game, as soon as the player has a seat.
+        output: A function that prints one line of the joining instructions. The first line is `Ticket: ...`. Pass
+            None to print nothing.
     """
 
     async def work() -> None:
@@ -223,13 +228,13 @@ async def headless(
 
 
 async def _offer_short_code(member: failover.Member, config: SessionConfig, output: Callable[[str], None]) -> None:
-    """Create and print a short code, and keep it valid until the game starts.
+    """Create and print a short code, and keep the code valid until the game starts.
 
-    If no code can be created on this network, the error is only logged, because players can use the ticket
-    instead.
+    If a code cannot be created on this network, log the error and return. Players can still join with the ticket.
     """
     if ipaddress.ip_address(config.bind).is_loopback or table_of(member).phase is Phase.PLAY:
-        # Other computers could not use a code for a loopback address, and a game in progress needs no code.
+        # A short code would be useless: either other computers cannot reach this member, or the game has already
+        # started.
         return
     try:
         code = await member.short_code(uses=INVITE_USES, valid_s=CODE_VALID_S)
@@ -247,7 +252,7 @@ async def set_up_lobby(member: failover.Member, setup_commands: tuple[Command, .
     """Send the lobby setup commands (options and bots) for a new table once this member has a seat."""
     table = table_of(member)
     if table.hosts > 1:
-        return  # a resumed table keeps the settings that its players chose
+        return  # this session was resumed, so keep the options that the players have already chosen
     while table.seat_of(member.id, 0) < 0 and table.phase is Phase.LOBBY:
         await trio.sleep(0.02)
         table = table_of(member)

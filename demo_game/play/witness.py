@@ -1,7 +1,10 @@
-"""Runs a witness: a third voter that does not play, and lets a two-player game survive a crash.
+"""Runs a witness: a member that votes in host elections but does not play.
 
-The witness does not run the game's state machine. This module serves a single game session, whereas the `failover
-witness` command is a long-running service for many games.
+With a witness as the third voter, a two-player game still has a majority after one player crashes. The witness
+does not run the game's state machine.
+
+This module runs a witness for a single game session. For a long-running service that supports many games, use the
+`failover witness` command.
 """
 
 from __future__ import annotations
@@ -59,8 +62,8 @@ async def witness(config: WitnessConfig, output: Printer) -> None:
 async def _run_once(config: WitnessConfig, output: Printer) -> bool:
     """Run the witness until it stops, and return True if it must be reopened.
 
-    Reopening is needed when the players have forced the game to continue without a quorum, which excludes the
-    witness until it rejoins.
+    Players who have lost their quorum can force the game to continue without the missing members. If the witness
+    was one of the missing members, it stops and must be reopened to rejoin the game.
     """
     async with (
         failover.open_witness(
@@ -93,9 +96,10 @@ async def _until_stopped(opened: failover.Witness, output: Printer) -> BaseExcep
 
 
 async def _report_voting(opened: failover.Witness, output: Printer) -> NoReturn:
-    """Print a message whenever the witness gains or loses its vote.
+    """Print a message whenever the witness becomes a voter or stops being one.
 
-    Whether the cluster needs the witness's vote depends on the number of voting players.
+    The witness is a voter only while the cluster needs an extra vote. The need depends on how many players are
+    voters.
     """
     voted = False
     while True:

@@ -19,13 +19,13 @@ class SeatStats:
     reinforcements: list[int] = field(default_factory=list)
     """The number of reinforcement dice earned at the end of each of the seat's turns."""
     best: tuple[int, int] = (0, 0)
-    """The seat's peak, as (highest territory count at the end of one of its turns, round of that turn)."""
+    """The most territories that the seat held after any of its turns, as (count, round)."""
     attacks: int = 0
     won: int = 0
     expected_wins: float = 0.0
     """The expected number of attacks won: the sum of the win probabilities of all the seat's attacks."""
     lost: dict[int, dict[int, int]] = field(default_factory=dict)
-    """Territories that this seat lost: `lost[round][attacker]` is the number that the attacking seat took."""
+    """How many territories this seat lost, by round and then by attacking seat."""
 
     @property
     def attack_rate(self) -> float:
@@ -36,8 +36,7 @@ class SeatStats:
     def surprise(self) -> float:
         """How lucky the seat's attacks were, roughly in standard deviations. Positive means lucky.
 
-        This is the number of attacks won minus the expected number, divided by an upper bound on the standard
-        deviation.
+        The value is `won - expected_wins`, divided by an upper bound on the standard deviation of `won`.
         """
         return (self.won - self.expected_wins) / max(1.0, math.sqrt(self.attacks) / 2)
 

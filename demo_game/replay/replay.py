@@ -1,9 +1,14 @@
-"""The replay file format: the initial game state (a `Table`) and every log entry that follows it.
+"""The replay file format.
 
-That is enough to re-run the game. A file consists of `MAGIC` followed by an encoded `Replay` (see `coding`). It
-holds a digest of the game state after every eighth entry and after every phase change, and a hash chain over all
-of its contents, so `verify` can detect and locate any modification. The file is not signed: a forger can recompute
-all the hashes, and only a comparison with another player's file reveals such a forgery.
+A replay holds the initial game state (a `Table`) and every log entry that follows, which is enough to re-run the
+game. A file consists of `MAGIC` followed by an encoded `Replay` (see `coding`).
+
+Two kinds of checksums let `verify` detect and locate a modification. A hash chain covers the whole file. In
+addition, the file stores a hash of the game state (a digest) after every eighth entry and after every phase
+change.
+
+The file is not signed, so a forger can recompute all the checksums. Only a comparison with another player's file
+reveals such a forgery.
 """
 
 from __future__ import annotations
@@ -52,7 +57,11 @@ class Entry:
     """One command from the replicated log, as every member applied it."""
 
     index: U64
-    """The entry's log index. Indexes can skip values, because the library's own entries are not recorded."""
+    """The entry's index in the Raft log.
+
+    The indexes in a replay can have gaps, because the log also holds internal entries of the library, which are
+    not recorded.
+    """
     term: U64
     """The Raft term of the host that appended the entry."""
     time_ms: U64
@@ -60,12 +69,18 @@ class Entry:
     sender: bytes
     """ID of the authenticated member that sent the command, or empty if the host itself issued it."""
     order: bytes
-    """The encoded `Order` (a command and its seat), exactly as received. Refused orders are recorded too."""
+    """The player's or host's command, as an encoded `Order`.
+
+    The bytes are stored exactly as they were received, even if the command was refused.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """The checksums that a replay file stores for one entry, which `verify` recomputes."""
+    """The checksums that a replay file stores for one log entry.
+
+    `verify` recomputes the checksums and compares them with these stored values.
+    """
 
     link: bytes
     """The first 8 bytes of the hash chain up to and including this entry."""
@@ -83,14 +98,18 @@ class Replay:
     is_cut: bool
     """Whether the recording was truncated at a size limit, such as `ENTRIES_MAX`, while the game continued."""
     start: Table
-    """The initial game state: the lobby just before the game, or the state when the recording member joined."""
+    """The game state before the first entry.
+
+    This is normally the lobby just before the game started. If the member that made the recording joined mid-game,
+    it is the state at the time of joining.
+    """
     entries: tuple[Entry, ...]
     claims: tuple[Claim, ...]
-    """The checksums for the initial game state, followed by the checksums for each entry."""
+    """The stored checksums. `claims[0]` belongs to `start`, and `claims[i + 1]` belongs to `entries[i]`."""
     digest: bytes
     """The digest of the final game state."""
     seal: bytes
-    """The last hash of the file's hash chain. It covers all the other fields."""
+    """The checksum of the whole replay: the last hash of a hash chain over all the other fields."""
 
     def save(self, path: Path) -> None:
         """Write the replay to `path` atomically, replacing any existing file.
@@ -207,9 +226,12 @@ def start_chain(start: Table) -> bytes:
 
 
 def extend_chain(chain: bytes, entry: Entry, digest: bytes) -> bytes:
-    """Return the next hash of the chain, which covers `entry` and the digest of the resulting state.
+    """Add a log entry to the hash chain, and return the chain's new value.
 
-    `digest` is empty for entries that do not get a digest.
+    Args:
+        chain: The chain's value before the entry.
+        entry: The entry to add.
+        digest: The hash of the game state after the entry, or empty if the replay stores none for this entry.
     """
     return hashlib.sha256(chain + encode(entry) + digest).digest()
 
@@ -225,7 +247,7 @@ class _End:
 def finish_chain(
     chain: bytes, names: tuple[str, ...], digest: bytes, *, is_cut: bool, version: int = VERSION
 ) -> bytes:
-    """Return the last hash of the chain (`Replay.seal`), which also covers the file's remaining fields."""
+    """Add a replay's summary fields to the hash chain, and return the value for `Replay.seal`."""
     return hashlib.sha256(chain + encode(_End(version, names, is_cut, digest))).digest()
 
 
@@ -237,7 +259,7 @@ def names_of(table: Table) -> tuple[str, ...]:
 def build_replay(
     start: Table, entries: Sequence[Entry], claims: Sequence[Claim], chain: bytes, last: Table, *, is_cut: bool
 ) -> Replay:
-    """Build a `Replay` from a recording, and compute its final digest and the last hash of its chain.
+    """Build a `Replay` from a recording, and compute the replay's final checksums.
 
     Args:
         start: The game state before the first entry.

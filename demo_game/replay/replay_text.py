@@ -62,7 +62,7 @@ def lines_of(before: Table, entry: Entry, after: Table, reply: Reply) -> list[st
 
 
 def _describe_battle(before: Table, battle: Battle) -> str:
-    """Describe an attack and both sides' rolls. `before` is the game state that supplies the names."""
+    """Describe an attack and both sides' rolls. `before` is the game state before the attack."""
     attacker, defender = before.seats[battle.seat].name, before.seats[battle.foe].name
     move = rules.move_text(rules.Attack(battle.source, battle.target))
     how = "beats" if battle.captured else "loses to"

@@ -1,8 +1,9 @@
 """Verifies a replay by re-running it, and checks whether two replays record the same game.
 
-Verification proves that the file is internally consistent: its hashes match, and its commands produce the recorded
-game states and dice under the rules. It does not prove that the players really sent those commands, because a
-forger can recompute every hash. A forged game does differ from the other players' files, which `compare` detects.
+Verification proves that a file is internally consistent: its hashes match, and re-running its commands produces
+the recorded game states and dice. Verification does not prove that the players really sent those commands, because
+a forger can recompute every hash. To detect a forged file, use `compare` to check it against another player's
+file.
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ class Comparison:
     """The result of comparing two replays."""
 
     common: int
-    """Number of log entries that are identical in both replays and produce identical game states."""
+    """Number of log entries on which the two replays agree, including the resulting game state."""
     problem: str
     """Why the replays are not the same game, or "" if they are."""
 
