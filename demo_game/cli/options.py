@@ -70,8 +70,8 @@ network_options = _combine(
         metavar="ADDRESS:PORT",
         multiple=True,
         help="Public address at which other players can reach you, such as 203.0.113.5:7777 or "
-        "game.example.org:7777 (with --port 7777). Repeat for up to 4 addresses, of which 2 may be host "
-        "names.",
+        "game.example.org:7777. Set --port to the same port. You can pass this option up to 4 times, and "
+        "at most 2 of the addresses may be host names.",
     ),
     click.option("--log", "log_file", type=click.Path(path_type=Path), help="Write a log to this file."),
 )
@@ -143,7 +143,7 @@ def game_options(*, alone: bool) -> Callable[[Function], Function]:
             type=click.IntRange(0, 600),
             metavar="SECONDS",
             default=0 if alone else TURN_S,
-            help="Time limit per turn, at least 10; 0 turns the timer off.",
+            help="Time limit per turn: at least 10 seconds, or 0 for no limit.",
         ),
         click.option(
             "--rounds", type=click.IntRange(1, 99), metavar="NUMBER", default=30, help="Maximum number of rounds."

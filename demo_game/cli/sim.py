@@ -23,7 +23,8 @@ from demo_game.rules.land import SIZES
     "skills",
     type=cli_options.SKILLS,
     multiple=True,
-    help="Bot skill level. Repeat to mix levels, which rotate through the seats. Default: hard.",
+    help="Skill level of the bots. Repeat this option to mix levels. The bots then change seats after each "
+    "game. Default: hard.",
 )
 @click.option(
     "--newcomer",
@@ -57,7 +58,7 @@ def sim(players: int, games: int, size: str, skills: tuple[str, ...], **rest: An
     )
     _print_tally(tally, players)
     if rest["newcomer"]:
-        click.echo(f"The newcomer won {100 * tally.by_seat[0] / tally.games:.0f}%")
+        click.echo(f"The newcomer won {100 * tally.by_seat[0] / tally.games:.0f}% of the games")
 
 
 def _print_tally(tally: balance.Tally, players: int) -> None:
