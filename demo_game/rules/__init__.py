@@ -1,1 +1,4 @@
-"""The game rules, map generation, dice rolls and bots. All of it is deterministic and does no I/O."""
+"""The game rules, map generation, dice rolls and bots.
+
+This package is deterministic and does no I/O.
+"""

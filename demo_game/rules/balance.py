@@ -31,9 +31,10 @@ class Tally:
     """Number of games that ended by reaching the round limit."""
 
     def share(self, seat: int) -> float:
-        """Return a seat's wins divided by the wins that it would have if all seats won equally often.
+        """Return a seat's win rate relative to a fair share of the wins.
 
-        1.0 is perfectly fair. The game counts as balanced as long as no seat exceeds 1.6.
+        With four seats, for example, a seat that wins 25% of the games scores 1.0. The game counts as balanced if
+        no seat scores more than 1.6.
         """
         return self.by_seat[seat] * len(self.by_seat) / self.games
 
@@ -59,9 +60,10 @@ def newcomer(position: Position) -> Move:
 def play_to_end(
     position: Position, skills: Sequence[Skill | None]
 ) -> Iterator[tuple[Position, rules.Battle | None]]:
-    """Play a game to the end and yield the position and battle after each move.
+    """Play a game to the end. After each move, yield the new position and the battle, if any.
 
-    `skills` gives the bot level for each seat; None selects the `newcomer` strategy.
+    `skills` holds the skill level of the bot in each seat. A seat whose level is None is played by `newcomer`,
+    which simulates a beginner.
     """
     while position.outcome is None:
         skill = skills[position.seat]
@@ -79,16 +81,20 @@ def measure(
     rounds: int = rules.ROUNDS_DEFAULT,
     with_newcomer: bool = False,
 ) -> Tally:
-    """Simulate games and tally the results. Skill levels rotate through the seats from one game to the next.
+    """Simulate games between bots and tally the results.
+
+    After each game, every bot moves one seat along, so that each skill level plays from every seat.
 
     Args:
         games: Number of games. Thousands are needed for reliable percentages.
         size: The map to play on.
-        skills: One bot level per seat, for 2 to 8 seats.
-        first: Number of the first game, which determines the random seeds.
-        extra: How many more starting dice each seat gets than the seat before it. None uses `rules.compensation`.
+        skills: The skill level of each bot, for 2 to 8 bots.
+        first: The number of the first game. Each game's random seed is derived from its number.
+        extra: How many more starting dice each seat gets than the seat before it. None selects the value from
+            `rules.compensation`.
         rounds: The round limit.
-        with_newcomer: Give the first seat to the `newcomer` strategy, which models the human in a solo game.
+        with_newcomer: Whether a simulated beginner (`newcomer`) takes the first seat, like the human in a solo
+            game.
     """
     players = len(skills)
     by_seat, by_skill = [0] * players, dict.fromkeys(sorted(set(skills)), 0)

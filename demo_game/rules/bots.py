@@ -1,8 +1,10 @@
 """The easy, medium and hard bots.
 
-Each bot is a pure function of the position and needs only a few hundred additions to choose a move. A first-time
-player beats the easy bot and loses to the hard one; see `demo-game sim --newcomer`. Probabilities are integers out
-of 10,000, because floating-point results can differ between computers.
+Each bot is a pure function from a position to a move, and is cheap to run: a move takes a few hundred additions.
+The levels are tuned so that a beginner beats the easy bot and loses to the hard bot. `demo-game sim --newcomer`
+measures the win rates.
+
+Probabilities are integers from 0 to 10,000, because floating-point results can differ between computers.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ CERTAIN = 10_000
 EASY_ATTACKS_MAX = 3
 """Maximum number of attacks that the easy bot makes per turn.
 
-If it made four, it would win half of its games against first-time players, which is too strong.
+With a limit of four, the bot would be too strong: it would win half of its games against beginners.
 """
 
 
@@ -65,15 +67,18 @@ def chance(attack: int, defence: int) -> int:
 
 
 def _easy(position: Position) -> Move:
-    """Choose the easy bot's move: the attack with the best odds above 45%, at most three times per turn."""
+    """Choose the easy bot's move: the attack that is most likely to succeed.
+
+    The bot ends its turn after three attacks, or as soon as no attack has more than a 45% chance.
+    """
     return EndTurn() if position.attacks >= EASY_ATTACKS_MAX else _greedy(position, floor=4_500, full_bonus=0)
 
 
 def _greedy(position: Position, floor: int, full_bonus: int) -> Move:
-    """Choose the attack with the best odds, or end the turn if no attack's odds exceed `floor`.
+    """Choose the attack with the highest score, or end the turn if no score exceeds `floor`.
 
-    An attack from a territory that holds the maximum number of dice gets `full_bonus` added to its odds, because
-    that territory cannot gain more dice by waiting.
+    An attack's score is its probability of success, out of 10,000. `full_bonus` is added if the attacking
+    territory already holds the maximum number of dice, because waiting cannot make that attack stronger.
     """
     best, best_score = None, floor
     for attack in rules.attacks(position):
@@ -117,7 +122,10 @@ class _Analysis:
         self.income = [rules.income(position, seat) for seat in range(position.players)]
 
     def expected_value(self, attack: Attack) -> int:
-        """Return an attack's expected value. The unit is 1/100 of a reinforcement die per turn, times 10,000."""
+        """Return an attack's expected value, as an integer score.
+
+        A score of 1,000,000 is worth as much as a certain gain of one reinforcement die per turn.
+        """
         position, seat = self.position, self.position.seat
         own, foe_dice = position.dice[attack.source], position.dice[attack.target]
         odds = chance(own, foe_dice)
@@ -131,16 +139,21 @@ class _Analysis:
         if position.owners.count(foe) == 1:
             gain += 120
         if own == DICE_MAX:
-            gain += 60  # this territory is full, so it cannot gain more dice by waiting
+            gain += 60  # the attacker already has the maximum number of dice, so waiting gains nothing
         won = gain - self.exposure(attack.target, own - 1, {attack.source})
         lost = -12 * (own - 1)
         left_open = self.exposure(attack.source, 1, {attack.target}) - self.exposure(attack.source, own, set())
         return odds * won + (CERTAIN - odds) * lost - CERTAIN * max(0, left_open) // 2
 
     def exposure(self, territory: int, dice: int, without: set[int]) -> int:
-        """Return the risk of losing a territory to its strongest enemy neighbor, weighted by the dice at stake.
+        """Return a score for the risk that the strongest adjacent enemy captures a territory.
 
-        `dice` is the number of dice assumed to be on the territory. Neighbors in `without` are ignored.
+        The score is the probability of the capture times the cost of the loss, which grows with `dice`.
+
+        Args:
+            territory: The territory at risk.
+            dice: The number of dice to assume on the territory.
+            without: Adjacent territories to ignore.
         """
         position = self.position
         foes = [

@@ -1,13 +1,20 @@
 """Strict binary serialization of frozen dataclasses, used for commands, replies and snapshots.
 
-A class's annotations define its format. Fields are written in order, big-endian: `U8` to `U64`; `bool`; `bytes`
-and `str` with a two-byte length; `tuple[X, ...]` with a two-byte count; `X | None` with a one-byte presence flag;
-enums as one byte; and nested dataclasses inline. The encoding is canonical, so equal states have equal bytes and
-equal digests.
+A class's annotations define its format. Fields are written in order, as follows:
 
-To extend a class that is already stored in files, append fields with defaults and set the class attribute `LATER`
-to their number. While all of those fields have their defaults, the encoding is unchanged. Otherwise it starts with
-the marker byte 255 and includes every field.
+- `U8` to `U64`: a big-endian integer.
+- `bool` and enums: one byte.
+- `bytes` and `str`: a two-byte length, then the data.
+- `tuple[X, ...]`: a two-byte count, then the items.
+- `X | None`: a one-byte presence flag, then the value if there is one.
+- A nested dataclass: its fields, inline.
+
+Each value has exactly one encoding, so equal game states have equal bytes and equal hashes.
+
+A class can gain fields without invalidating existing files. Append the new fields, give them defaults, and set the
+class attribute `LATER` to the number of appended fields. If every appended field has its default value, an
+instance is encoded in the original format. Otherwise the encoding starts with the marker byte 255 and includes
+every field.
 
 Decoding raises `Malformed`, and no other exception, for any input that `encode` could not have produced.
 """
@@ -36,9 +43,10 @@ _Coder = tuple[_Write, _Read]
 
 _COUNT = struct.Struct(">H")
 _EXTENSION_MARKER = 0xFF
-"""First byte of an encoding that includes the fields appended to a class later (see `LATER`).
+"""The first byte of an encoding in the extended format.
 
-An encoding of the same class without those fields never starts with this byte.
+The extended format includes the fields that were added to a class after its first release; see the module
+docstring. An encoding in the class's original format never starts with this byte.
 """
 
 

@@ -22,7 +22,10 @@ SEA: Final = -1
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """A selectable map type: its grid size and number of territories. The name determines its shape."""
+    """A map type that players can select, with its grid size and number of territories.
+
+    `name` also determines the shape of the land, such as a ring or a group of islands.
+    """
 
     name: str
     width: U8
@@ -42,13 +45,14 @@ SIZES: Final = (SMALL, STANDARD, LARGE, RING, CONTINENTS, ISLANDS)
 _CELLS_MIN, _CELLS_MAX = 6, 13
 """Minimum and maximum size of a territory, in cells.
 
-Each territory grows toward a random size between 9 and the maximum. It is discarded if it runs out of free cells
-before it reaches the minimum.
+Each territory is given a random target size between 9 cells and the maximum. A territory can run out of free cells
+before it reaches its target. If it is still smaller than the minimum at that point, it is discarded.
 """
 _OVAL, _LAKE = 112, 26
-"""Limits on a land cell's distance from the center of the map, as measured by `_off_centre`.
+"""Maximum and minimum distance of land from the center of the map, in the units of `_off_centre`.
 
-`_OVAL` is the maximum on every map. `_LAKE` is the minimum on the ring map, which has a lake in the middle.
+The maximum, `_OVAL`, applies to every map. The minimum, `_LAKE`, applies only to the ring map, where it leaves a
+lake in the middle.
 """
 _ISLAND_LAYOUTS: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
     "continents": (((25, 50), (75, 50)), ((25, 36), (75, 64)), ((25, 64), (75, 36))),
@@ -90,7 +94,7 @@ class _Island:
 
     open_cells: set[int]
     middle: tuple[int, int]
-    """The island's center as (x, y), measured in half cells, which is the unit that `_off_centre` expects."""
+    """The (x, y) of the island's center, in half cells: twice its column and twice its row."""
     start: int
     """The cell from which the island's first territory grows."""
     territories: int
@@ -155,7 +159,8 @@ def _attempt(draws: Draws, size: Size) -> list[int] | None:
 def _islands(draws: Draws, size: Size) -> list[_Island]:
     """Return the areas of the grid in which land may grow.
 
-    The small, standard and large maps have a single oval area, and draw no random numbers here.
+    The small, standard and large maps consist of a single oval area. For those maps, this function consumes no
+    random numbers from `draws`.
     """
     inside = [cell for cell in range(size.width * size.height) if _off_centre(size, cell) <= _OVAL]
     middle, centre = (size.width - 1, size.height - 1), size.height // 2 * size.width + size.width // 2
@@ -189,9 +194,10 @@ def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
     squares = [(x - a) ** 2 + (y - b) ** 2 for a, b in spots]
     nearest = squares.index(min(squares))
     for other, square in enumerate(squares):
-        # The sea between two islands follows the perpendicular bisector of their centers. A cell's distance from
-        # that line is the difference of its squared distances to the two centers, divided by twice the distance
-        # between the centers. Both sides of the comparison are squared to avoid a square root.
+        # The sea between two islands is a strip along the line halfway between their centers. If a cell is at
+        # distances a and b from the centers, and the centers are d apart, the cell's distance from that line is
+        # (b^2 - a^2) / 2d. The cell is sea if this distance is less than `_CHANNEL` / 2. The comparison below is
+        # squared to avoid a square root.
         apart = sum((p - q) ** 2 for p, q in zip(spots[nearest], spots[other], strict=True))
         if other != nearest and (square - squares[nearest]) ** 2 < _CHANNEL**2 * apart:
             return -1
@@ -221,19 +227,19 @@ def _territory(draws: Draws, around: list[tuple[int, ...]], open_cells: set[int]
         edge = [cell for own in grown for cell in around[own] if cell in open_cells and cell not in grown]
         if not edge:
             break
-        # A cell appears in `edge` once for each cell of the territory that it touches, so a random pick already
-        # favors compact shapes. Picking two cells and keeping the one that appears more often strengthens that
-        # bias.
+        # Favor compact shapes. A free cell that touches the territory on several sides appears in `edge` several
+        # times, so it is more likely to be picked. To strengthen this bias, pick two cells and keep the one that
+        # touches the territory on more sides.
         picks = [edge[draws.below(len(edge))] for _ in range(2)]
         grown.append(max(picks, key=edge.count))
     return grown
 
 
 def _off_centre(size: Size, cell: int, middle: tuple[int, int] | None = None) -> int:
-    """Return a cell's squared distance from the center, scaled so that the edge of the map is about 100.
+    """Return a cell's squared distance from the center of the map, or from `middle` if given.
 
-    Land may grow only where this value is below a limit, which gives the land an oval outline. Land that filled
-    the corners of the grid would look like a box.
+    The result is scaled so that it is about 100 at the edge of the map. Land grows only where the result is below
+    a limit. This keeps land out of the grid's corners, so the map looks like an oval instead of a box.
     """
     row, column = divmod(cell, size.width)
     x, y = middle or (size.width - 1, size.height - 1)
@@ -243,9 +249,10 @@ def _off_centre(size: Size, cell: int, middle: tuple[int, int] | None = None) ->
 
 
 def _build_land(size: Size, cells: list[int]) -> Land | None:
-    """Build the `Land` from the grown cells: compute adjacency, bridges and where each territory's dice go.
+    """Build a `Land` from `cells`, which gives the territory that each grid cell belongs to.
 
-    Returns None if the map is not connected, or if a ring map does not enclose its lake.
+    This computes each territory's neighbors, the bridges, and the cells on which the dice are drawn. Returns None
+    if some territory is unreachable, or if the land of a ring map does not enclose its lake.
     """
     if size.name == "ring" and not _has_lake(size, cells):
         return None

@@ -1,12 +1,15 @@
 """Deterministic dice rolls that cannot be rerolled.
 
-Each random value is a hash of the game's seed and a key that identifies the value: its purpose, the turn and two
-counters, `k` and `j`. Because there is no stateful generator, a command that is retried, refused or reordered
-cannot shift later rolls, and a new host computes the same rolls as the old one.
+Each random value is a hash of the game's seed and a key. The key consists of the value's purpose, the turn number
+and two counters, `k` and `j`. A roll therefore does not depend on how many values were generated before it.
+Retried, refused or reordered commands cannot affect later rolls, and a new host computes the same rolls as the old
+host.
 
-The seed comes from a commit-reveal scheme: every player publishes the hash of a nonce before any nonce is
-revealed, so no player can choose the seed. Every member holds the seed, so a modified client can predict rolls,
-but it cannot change them.
+The seed comes from a commit-reveal scheme. Each player picks a secret random value, called a nonce, and publishes
+its hash. Only then do the players reveal their nonces, which are combined into the seed. No player knows the other
+nonces when picking their own, so no player can choose the seed.
+
+Every member knows the seed. A modified client can therefore predict the rolls, but cannot change them.
 """
 
 from __future__ import annotations
@@ -29,7 +32,8 @@ _FAIR_BYTES = 252
 def draw(seed: bytes, purpose: str, turn: int, k: int, j: int = 0) -> bytes:
     """Return 32 pseudorandom bytes that depend only on the arguments.
 
-    `purpose`, `turn` and the counters `k` and `j` distinguish the different random values within one game.
+    All values in a game share the same `seed`. To get independent values, vary `purpose`, `turn` or the counters
+    `k` and `j`.
     """
     key = b"%s\0%d\0%d\0%d" % (purpose.encode(), turn, k, j)
     return hashlib.sha256(seed + key).digest()
@@ -60,18 +64,19 @@ def shuffled(items: list[int], seed: bytes, purpose: str) -> list[int]:
 
 
 def seal(seed: bytes, turn: int, attack: int) -> bytes:
-    """Return a 4-byte fingerprint (the "seal") of the next attack's roll that does not reveal the dice.
+    """Return the "seal": a 4-byte hash that identifies the next attack's roll without revealing it.
 
-    The game displays the fingerprint before and after a host migration. If the two are equal, players can see that
-    the dice were not rerolled.
+    The game displays the seal before and after a host migration. An unchanged seal shows the players that the new
+    host will roll the same dice as the old host would have.
     """
     return hashlib.sha256(b"hexhold seal" + draw(seed, "attack", turn, attack)).digest()[:SEAL_SIZE]
 
 
 def nonce_hash(nonce: bytes, member: bytes, number: int) -> bytes:
-    """Return the hash that a player publishes to commit to a nonce before revealing it.
+    """Return the hash of a nonce, which is a player's secret contribution to the random seed.
 
-    The hash also covers the player's member ID and seat number, so another player cannot reuse it.
+    The player publishes the hash before revealing the nonce, and so cannot switch to a different nonce later. The
+    hash also covers the player's member ID and seat number, so that another player cannot copy the hash.
     """
     return hashlib.sha256(b"hexhold nonce" + member + bytes([number]) + nonce).digest()
 
@@ -83,9 +88,10 @@ def seed_of(nonces: list[bytes], game: int) -> bytes:
 
 @dataclass(slots=True)
 class Draws:
-    """A pseudorandom number generator that returns one value after another from a seed.
+    """A pseudorandom number generator that produces a sequence of values from a seed.
 
-    It is used for the map and the starting position, which are each computed in a single pass.
+    Each value depends on how many values came before it. That is safe for the map and the starting position,
+    because each is generated all at once. Dice rolls do not use this class.
     """
 
     seed: bytes

@@ -1,6 +1,7 @@
-"""Detects that a player is certain to win or has almost no chance, so long endgames can be cut short.
+"""Detects when a player is certain to win, and when a player has almost no chance left.
 
-The thresholds for both checks were tuned with simulated bot games. docs/explanation/hexhold.md describes them.
+The game uses these two checks to cut long endgames short. Their thresholds were tuned with simulated bot games;
+see docs/explanation/hexhold.md.
 """
 
 from __future__ import annotations
@@ -9,7 +10,10 @@ from demo_game.rules import rules
 from demo_game.rules.rules import Position
 
 _ROUND_MIN = 3
-"""The first round in which a player's position can count as hopeless. Earlier rounds are too volatile."""
+"""The first round in which a player's position can count as hopeless.
+
+Before this round, territories change hands too quickly to predict the result.
+"""
 
 
 def certain_winner(position: Position) -> int:
@@ -25,6 +29,9 @@ def certain_winner(position: Position) -> int:
 
 
 def is_hopeless(position: Position, seat: int) -> bool:
-    """Return True if a surviving seat holds at most 10% of the territories in round 3 or later."""
+    """Return True if a seat is still in the game but has almost no chance of winning.
+
+    A seat counts as hopeless if it holds at most 10% of the territories in round 3 or later.
+    """
     land = position.owners.count(seat)
     return position.round >= _ROUND_MIN and 0 < 10 * land <= position.size.territories

@@ -42,10 +42,10 @@ _COMPENSATION: Final[dict[tuple[str, int], int]] = {
     ("islands", 3): 1,
     ("large", 4): 1,
 }
-"""How many more starting dice each seat gets than the seat before it, by map type and player count.
+"""Extra starting dice that make up for moving later, by map type and number of players.
 
-The extra dice offset the advantage of moving first. The values were measured with `demo-game sim`; see
-docs/explanation/hexhold.md.
+With a value of 1, the second seat gets one extra die, the third seat gets two, and so on. The values were measured
+with `demo-game sim`; see docs/explanation/hexhold.md.
 """
 
 
@@ -91,8 +91,9 @@ class Outcome:
     reason: str
     """Why the game ended.
 
-    `conquest` means that all other players were eliminated, `rounds` that the round limit was reached, and
-    `surrender` that the other players gave up.
+    - `conquest`: All other players were eliminated.
+    - `rounds`: The round limit was reached.
+    - `surrender`: The other players gave up.
     """
 
 
@@ -100,8 +101,12 @@ class Outcome:
 class Position:
     """The complete state of a game between two moves.
 
-    Invariants: every territory has an owner in `range(players)` and 1 to 8 dice; the current seat owns at least
-    one territory; `0 <= stock <= 32`; `1 <= round <= rounds`.
+    Invariants:
+
+    - Every territory has an owner in `range(players)` and holds 1 to 8 dice.
+    - The seat whose turn it is owns at least one territory.
+    - Each seat has 0 to 32 dice in reserve (`stock`).
+    - `round` is between 1 and `rounds`.
     """
 
     seed: bytes
@@ -121,7 +126,10 @@ class Position:
     seat: U8 = 0
     """The seat whose turn it is."""
     attacks: U16 = 0
-    """Number of attacks made in the current turn. It is hashed into each attack's rolls, so they differ."""
+    """Number of attacks made in the current turn.
+
+    The dice rolls are derived from this number, so that each attack in a turn gets a different roll.
+    """
     outcome: Outcome | None = None
 
     @property
@@ -162,7 +170,8 @@ def deal(
         players: Number of seats, from 2 to 8.
         size: The map type, one of `SIZES`.
         rounds: The round limit, from 1 to 99.
-        extra: Overrides `compensation`, for balance measurements. None uses the standard value.
+        extra: How many more starting dice each seat gets than the seat before it. None selects the standard value
+            from `compensation`. Other values are for measuring game balance.
     """
     assert PLAYERS_MIN <= players <= PLAYERS_MAX and 1 <= rounds <= ROUNDS_MAX, (
         "the caller must validate players and rounds"
@@ -274,9 +283,10 @@ def _end_turn(position: Position) -> Position:
 
 
 def reinforced(position: Position) -> tuple[bytes, bytes]:
-    """Return the new `dice` and `stock` of a position after the current seat has been reinforced.
+    """Give the current seat its reinforcements, and return the position's new `dice` and `stock`.
 
-    Each new die is placed on one of the seat's territories, chosen at random from those with fewer than 8 dice.
+    Each die goes to a random territory of the seat that has fewer than 8 dice. Dice that do not fit stay in the
+    seat's reserve, `stock`.
     """
     seat = position.seat
     dice, stock = bytearray(position.dice), bytearray(position.stock)
@@ -318,7 +328,10 @@ def regions(position: Position, seat: int) -> list[list[int]]:
 
 
 def ranking(position: Position) -> list[int]:
-    """Return the seats from best to worst, by territory count and then dice count. Later seats win ties."""
+    """Return the seats from best to worst, ranked by their number of territories.
+
+    A tie goes to the seat with more dice, and then to the seat that is later in the turn order.
+    """
 
     def worth(seat: int) -> tuple[int, int, int]:
         dice = sum(d for d, owner in zip(position.dice, position.owners, strict=True) if owner == seat)

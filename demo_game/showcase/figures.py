@@ -22,7 +22,10 @@ Each check rereads all records, so checking more often would take CPU time from 
 
 
 class Departure(Enum):
-    """How the showcase takes the host down. The value is the key in the JSON output."""
+    """A way in which the showcase takes the host down.
+
+    The enum values are used as keys in the JSON results.
+    """
 
     QUIT = "quits"
     CRASH = "kills"
@@ -30,7 +33,7 @@ class Departure(Enum):
 
     @property
     def verb(self) -> str:
-        """A past-tense verb for what the host did, to follow its name in a message."""
+        """The verb that describes this departure in a message, such as "crashed" in "Ada crashed"."""
         return {"quits": "quit", "kills": "crashed", "freezes": "froze"}[self.value]
 
 
@@ -84,9 +87,10 @@ class Figures:
 
 
 def gap_at(failovers: Sequence[Failover], departure: Departure, part: float) -> float | None:
-    """Return the `part` quantile (0 to 1) of the downtime, in milliseconds, after one kind of host departure.
+    """Return a quantile of the downtimes that one kind of host departure caused, in milliseconds.
 
-    Returns None if no host departed in that way.
+    `part` selects the quantile: 0.5 is the median and 1 is the maximum. Returns None if `failovers` contains no
+    departure of that kind.
     """
     gaps = sorted(each.gap_ms for each in failovers if each.departure is departure)
     return round(gaps[max(0, math.ceil(part * len(gaps)) - 1)], 1) if gaps else None
@@ -95,7 +99,8 @@ def gap_at(failovers: Sequence[Failover], departure: Departure, part: float) -> 
 class RunningFigures:
     """Live statistics for a running showcase.
 
-    Moves are counted incrementally, whereas the consistency check of the journals is repeated periodically.
+    The number of moves is updated as new journal records arrive. The verdict on the journals' consistency is
+    recomputed from all records every `VERDICT_INTERVAL_S` seconds.
     """
 
     def __init__(self) -> None:
@@ -121,11 +126,12 @@ class RunningFigures:
 
 
 def settled(records: Mapping[str, list[Record]], polled_at: float) -> dict[str, list[Record]]:
-    """Return the journal records, leaving out any reply that was recorded after the time `polled_at`.
+    """Return the journal records, leaving out any reply that was recorded after `polled_at`.
 
-    The journals are read one after another, starting at that time. A later reply could be read without its log
-    entry, if the entry went to a journal that had already been read. The request would then wrongly be counted as
-    lost.
+    A request counts as lost if one journal has its reply but no journal has its log entry. The caller reads the
+    journals one after another, starting at `polled_at`. For a request that completes during the reading, the
+    caller could see the reply but miss the log entry. Leaving out such replies prevents a false report of a lost
+    request.
     """
     return {
         name: [record for record in of_player if record["kind"] != "answer" or record["time"] <= polled_at]

@@ -26,10 +26,10 @@ from demo_game.terminal.board_text import NetworkRow
 NAMES = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")
 T = TypeVar("T")
 START_S_MAX = 45.0
-"""Seconds to wait for the first player to start, and then for the game to begin.
+"""Timeout in seconds for each of two steps: starting the first player, and starting the game.
 
-The limit is generous because on a first run Python compiles every module, and on Windows a virus scanner reads
-each of them.
+The timeout is generous because a first run is slow. Python has to compile every module, and on Windows a virus
+scanner also reads every module.
 """
 _QUIT_S_MAX = 10.0
 
@@ -40,7 +40,7 @@ class ShowcaseFailed(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Area:
-    """The position and size of a player's window, which stay the same across restarts."""
+    """The position and size of a player's window. A restarted player gets the same area again."""
 
     x: int
     y: int
@@ -115,7 +115,7 @@ class Players:
     _machine: Hexhold = field(default_factory=Hexhold)
     """The local state machine that replays the journaled entries."""
     index: int = 0
-    """Index of the last log entry that was replayed locally."""
+    """Index of the last log entry that was applied to the showcase's own copy of the game."""
     time_ms: int = 0
     _term: int = 0
     _digests: dict[int, dict[str, str]] = field(default_factory=dict)
@@ -170,7 +170,7 @@ class Players:
         return NAMES.index(name) < len(self.areas)
 
     def shots(self, name: str) -> Path:
-        """Return the folder in which the showcase requests screenshots from a player's window."""
+        """Return the folder that a player's window watches for screenshot requests."""
         return self.folder / name / "shots"
 
     def spawn(self, name: str) -> None:
@@ -188,11 +188,14 @@ class Players:
             )
 
     def take_down(self, name: str, departure: Departure) -> float | None:
-        """Take a player's process down: ask it to quit, kill it or suspend it, depending on `departure`.
+        """Ask a player's process to quit, kill it or suspend it, depending on `departure`.
 
-        The player's watchdog process, which reports a crash to the other members, is left running. Returns the
-        `time.perf_counter` time of the action, or None if the process cannot be asked to quit, as on Windows
-        without a console.
+        The player's watchdog keeps running. The watchdog is a separate process that reports a crash to the other
+        members.
+
+        Returns:
+            The `time.perf_counter` time at which the player was taken down, or None if the request to quit could
+            not be sent. On Windows, sending that request requires a console.
         """
         process = self._processes[name]
         assert process.running is not None
@@ -254,9 +257,10 @@ class Players:
                 process.lines.close()
 
     def failed_exits(self) -> list[tuple[str, str]]:
-        """Return each player that did not exit cleanly, with its exit status and last line of output.
+        """Return (name, description) for each player whose process did not exit cleanly.
 
-        Players that the showcase took down on purpose are left out.
+        The description holds the exit status and the last line of output. Players that the showcase took down on
+        purpose are left out.
         """
         ends = []
         for process in self._processes.values():
@@ -292,9 +296,10 @@ class Players:
             self._replay(record)
 
     def _replay(self, record: Record) -> None:
-        """Apply a journaled log entry to the local replica, unless it was already applied from another journal.
+        """Apply a log entry from a player's journal to the showcase's own copy of the game.
 
-        No entry can be skipped, because each journal lists its entries in order and without gaps.
+        The same entry appears in several journals, so entries that were already applied are ignored. Each journal
+        lists its entries in order and without gaps, so the copy never misses an entry.
         """
         entry = applied(record)
         if entry.index <= self.index:
@@ -304,7 +309,7 @@ class Players:
 
     @property
     def table(self) -> Table:
-        """The latest table in the local replica."""
+        """The current game state, as rebuilt from the players' journals."""
         return self._machine.view()
 
     def replay_agrees(self) -> bool:
@@ -327,15 +332,16 @@ class Players:
         return (name, self._term) if name and not self._processes[name].is_gone else None
 
     def network_rows(self) -> tuple[NetworkRow, ...]:
-        """Return one network panel row for each player process."""
+        """Return the rows for the display's network panel: the name and role of each player."""
         hosting = self.host()
         roles = [(p.name, "gone" if p.is_gone else "player") for p in self._processes.values()]
         return tuple(NetworkRow(n, "host" if hosting and hosting[0] == n else role) for n, role in roles)
 
     def digest(self) -> str:
-        """Return a display string for the latest state digest that all running players have reported.
+        """Return a line that shows how many running players agree on the game state.
 
-        The string includes how many of the players agree on the digest, as in `9c1e77a0 on 3 of 3`.
+        For example, `9c1e77a0 on 3 of 3` means that all three players reported the state hash 9c1e77a0. The hashes
+        are compared at the latest log index for which every running player has reported a hash.
         """
         living = [p.name for p in self._processes.values() if not p.is_gone]
         for index in sorted(self._digests)[-20:][::-1]:
@@ -346,7 +352,10 @@ class Players:
         return ""
 
     def playing(self) -> bool | None:
-        """Return True if a game is in progress, or else None so that `wait_for` keeps waiting."""
+        """Return True if a game is in progress, and None otherwise.
+
+        This method is a condition for `wait_for`, which keeps waiting only while the result is None.
+        """
         return self.table.phase is Phase.PLAY or None
 
     def applied_index(self, name: str) -> int:
@@ -360,8 +369,9 @@ class Players:
     ) -> T:
         """Poll the journals until `seen` returns a value other than None, and return that value.
 
-        Raises ShowcaseFailed with the message `or_else` on timeout. The same exception is raised if a player exits
-        unexpectedly or the showcase is stopped.
+        Raises:
+            ShowcaseFailed: If the wait times out, a player exits unexpectedly or the showcase is stopped. For a
+                timeout, the exception's message is `or_else`.
         """
         deadline = min(self.deadline, time.monotonic() + at_most_s * self.timeout_factor)
         while True:
@@ -378,7 +388,7 @@ class Players:
             time.sleep(0.05)
 
     def pause(self, seconds: float, show: Callable[[], None], kill_now: threading.Event | None = None) -> None:
-        """Let the game run for `seconds`, or until `kill_now` is set."""
+        """Wait for `seconds` while the game keeps running. Return early if the `kill_now` event is set."""
         until = time.monotonic() + seconds
         timeout_message = "the showcase exceeded its time limit"
 
@@ -394,7 +404,10 @@ class Players:
 
 
 def _environment() -> dict[str, str]:
-    """Return the environment for player processes: this process's, with `demo_game` added to PYTHONPATH."""
+    """Return the environment variables for a player process.
+
+    The result is a copy of the current environment in which PYTHONPATH includes the `demo_game` package.
+    """
     root = str(Path(__file__).resolve().parents[2])
     path = os.pathsep.join(part for part in (root, os.environ.get("PYTHONPATH", "")) if part)
     return {**os.environ, **interpreter_environment(), "PYTHONPATH": path, "PYTHONUNBUFFERED": "1"}

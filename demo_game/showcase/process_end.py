@@ -1,4 +1,7 @@
-"""Portable helpers for starting player processes so that they can be killed or asked to shut down."""
+"""Cross-platform helpers for starting and stopping the showcase's player processes.
+
+A process must be started in the right way, or it cannot be killed or asked to quit reliably later.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,10 @@ def interpreter() -> str:
 
 
 def interpreter_environment() -> dict[str, str]:
-    """Return the environment variables that make the `interpreter()` executable use our virtual environment."""
+    """Return the environment variables that a player process needs to use the current virtual environment.
+
+    The variables are needed only if `interpreter()` returns an executable other than `sys.executable`.
+    """
     return {} if interpreter() == sys.executable else {"__PYVENV_LAUNCHER__": sys.executable}
 
 

@@ -1,7 +1,7 @@
-"""Runs system checks on this computer, and writes a short report that the user can send to the developers.
+"""Runs system checks on this computer, and writes a short report for the user to send to the developers.
 
-The checks cover the clock, storage and networking, and use only the loopback interface. The report contains no
-names, addresses or keys; these are also redacted from error messages.
+The checks cover the clock, storage and networking. The network checks use only the loopback interface. The report
+contains no names, addresses or keys, not even in the error messages that it quotes.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from demo_game.showcase.figures import Figures
 from demo_game.table.machine import Hexhold
 
 Check = Callable[[], str]
-"""A check returns a description of its measurements, or raises an exception if it fails."""
+"""A function that runs one check and returns its measurements as text, or raises if the check fails."""
 
 PACKAGES = ("failover", "trio", "cryptography", "pyglet")
 TIMES = 50
@@ -46,7 +46,8 @@ def report(shows: Sequence[tuple[str, Check]]) -> tuple[str, bool]:
     """Run all checks. Return the report text and whether every check passed.
 
     Args:
-        shows: Named showcase runs to perform after the system checks.
+        shows: Additional checks that each run the showcase, as (name, check) pairs. They run after the system
+            checks.
     """
     checks = (("clock", clock), ("storage", storage), ("sockets, IPv4", ipv4), ("sockets, IPv6", ipv6), *shows)
     results = [run_check(name, check) for name, check in checks]

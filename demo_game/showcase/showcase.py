@@ -1,8 +1,10 @@
 """Runs a game on this computer, takes its host down in three ways, and measures each host migration.
 
 Every player is a real process with its own storage file. The host is asked to quit, killed with SIGKILL, or
-suspended, which to the others looks like a pulled cable. This process is not a player: it reads the players'
-journals, replays them for the display, and takes every measurement from them.
+suspended. To the other players, a suspended host looks as if its network cable had been pulled.
+
+The showcase's own process does not take part in the game. It reads the journal that each player writes. Both the
+displayed game and all measurements come from those journals.
 """
 
 from __future__ import annotations
@@ -22,21 +24,28 @@ from demo_game.showcase.verdict import gap_ms, judge
 from demo_game.table.table import Phase
 
 SECONDS_MAX = 110.0
-"""Base time limit for the whole showcase, so that a default run always ends within two minutes."""
+"""Time limit for the whole showcase, in seconds. A default run must end within two minutes.
+
+`ShowcaseConfig.seconds_max` adds extra time for windows and screenshots.
+"""
 _SETTLE_S = 3.0
-"""Seconds of play before the host is taken down, so that a faulty migration would have moves to lose."""
+"""Seconds to let the game run before the host is taken down.
+
+The players make moves during this time, so the showcase can check that the migration loses none of those moves.
+"""
 _MIGRATION_S_MAX = 20.0
 _REJOIN_S_MAX = 30.0
 _BANNER_READY_S = 0.7
-"""Seconds to wait after a host migration before taking the screenshot of its banner.
+"""Seconds to wait after a host migration before taking a screenshot of the migration banner.
 
-The windows need this long after the new host's first accepted request to show the complete banner.
+The wait starts when the new host accepts its first request. The windows need this long to display the whole
+banner.
 """
 _OVER_S_MAX = 60.0
 """Maximum number of seconds to wait for the game to end, when recording the final screenshot."""
 _WATCHED = Speed(pace_s=0.5, linger_s=2.0)
 _RECORDED = Speed(pace_s=0.4, linger_s=2.5, rounds=6)
-"""The pace of play with --record. The game has few rounds, so that a screenshot can show its end."""
+"""The pace of play with --record. The round limit is low, so that the game ends in time for a screenshot."""
 _ACTIONS = {
     Departure.QUIT: "Asked the host, {}, to quit.",
     Departure.CRASH: "Killed the host, {}, without warning.",
@@ -66,7 +75,10 @@ class ShowcaseConfig:
 
     @property
     def departures(self) -> list[Departure]:
-        """The planned host departures in order, alternating between quits, crashes and freezes."""
+        """The ways in which the host will be taken down, in order.
+
+        The list cycles through quit, crash and freeze until each has occurred the configured number of times.
+        """
         counts = {Departure.QUIT: self.quits, Departure.CRASH: self.kills, Departure.FREEZE: self.freezes}
         return [kind for turn in range(max(counts.values())) for kind, count in counts.items() if turn < count]
 
@@ -78,15 +90,18 @@ class ShowcaseConfig:
 
     @property
     def settle_s(self) -> float:
-        """Seconds of play before each time that the host is taken down.
+        """Seconds to let the game run before taking the next host down.
 
-        The time is doubled if there are windows, so that viewers can read the result of the previous migration.
+        With windows, the time is doubled, so that viewers can read the result of the previous migration.
         """
         return 2 * _SETTLE_S if self.windows else _SETTLE_S
 
     @property
     def seconds_max(self) -> float:
-        """The overall time limit in seconds, with extra time for opening windows and taking screenshots."""
+        """The time limit for the whole showcase, in seconds.
+
+        The limit is higher if the showcase opens windows or takes screenshots.
+        """
         pictures_s = _OVER_S_MAX if self.record is not None else 0.0
         windows_s = 15.0 * len(self.departures) if self.windows else 0.0
         return self.timeout_factor * (SECONDS_MAX + pictures_s + windows_s)
@@ -106,10 +121,12 @@ def run(
 
     Args:
         show: The settings for this run.
-        display_of: Creates the display from the players and the results being collected. None uses text.
+        display_of: A function that creates the display, given the `Players` and the `Figures` of this run. If
+            None, a text display is used.
         areas: The positions and sizes of the player windows.
-        stop: Set from another thread to end the showcase early.
-        kill_now: Set to kill the host immediately, either ahead of schedule or as an extra kill.
+        stop: An event that another thread can set to end the showcase early.
+        kill_now: An event that another thread can set to kill the host immediately. The kill replaces the next
+            planned kill, if there is one.
     """
     folder = Path(tempfile.mkdtemp(prefix="hexhold-"))
     figures = Figures()
@@ -151,7 +168,7 @@ def run(
 def _perform(
     show: ShowcaseConfig, players: Players, display: Display, figures: Figures, kill_now: threading.Event
 ) -> None:
-    """Start the players, then take each host down in turn and bring it back."""
+    """Start the players, and then run the planned host migrations one after another."""
     display.log(f"Starting {show.players} players.")
     players.start(display.show)
     if show.windows:
@@ -196,7 +213,11 @@ def _is_over(players: Players) -> bool:
 def _replace_host(
     departure: Departure, show: ShowcaseConfig, players: Players, display: Display, figures: Figures
 ) -> None:
-    """Take the host down, wait for the next host's first reply, and bring the old host back as a player."""
+    """Run and measure one host migration.
+
+    Take the host down, and wait until a new host accepts a request. Then bring the old host back as an ordinary
+    player.
+    """
     old, term = players.wait_for(players.host, _MIGRATION_S_MAX, "no player became the host", display.show)
     at, read = players.take_down(old, departure), {name: len(records) for name, records in players.records.items()}
     if at is None:

@@ -1,6 +1,7 @@
 """Checks the players' journals for lost requests, duplicated requests and diverging replicas.
 
-These are pure functions of the records that `journal` and `player` write.
+The functions in this module do no I/O. Their input is the journal records, which are written by `play.journal` and
+`play.player`.
 """
 
 from __future__ import annotations
@@ -22,14 +23,22 @@ class Verdict:
     commands: int
     """Number of distinct log entries that were applied."""
     lost: int
-    """Number of lost requests: a player received a reply, but no member's log has that request with that reply."""
+    """Number of lost requests.
+
+    A request is lost if a player received a reply to it, but no member's log contains the request with that same
+    reply.
+    """
     doubled: int
     """Number of player requests that were applied more than once.
 
-    Each request carries a unique serial number, so two identical log entries are always a duplicate.
+    Each request carries a unique serial number. If two log entries hold identical bytes, the same request was
+    therefore applied twice.
     """
     digests_agree: bool
-    """Whether the members' state digests matched at every log index, and at least one could be compared."""
+    """Whether the members reported equal hashes of the game state at every log index that was compared.
+
+    False if there were no hashes to compare.
+    """
     orders_agree: bool
     """Whether all members applied the same command, with the same reply, at every log index."""
 
@@ -42,7 +51,7 @@ class Applied:
     term: int
     sender: str
     at: float
-    """The entry's cluster time in seconds."""
+    """The entry's timestamp in seconds, on the clock that all members share."""
     order: str
     reply: str
 
@@ -91,17 +100,19 @@ def judge(records: Mapping[str, Iterable[Record]]) -> Verdict:
 def gap_ms(
     records: Mapping[str, Iterable[Record]], killed: str, at: float, term: int, *, is_quit: bool = False
 ) -> float | None:
-    """Return the downtime of a host migration in milliseconds, or None if the migration is not complete yet.
+    """Return the downtime of a host migration in milliseconds, or None if the migration is not complete.
 
-    The downtime runs from the old host's departure until a new host accepts a request from a surviving player.
+    The downtime starts when the old host goes down. It ends when a new host accepts a request from a surviving
+    player.
 
     Args:
         records: All journal records, by player name.
         killed: The name of the host that was taken down.
-        at: The time at which the host was taken down, on the clock that all processes share.
-        term: The old host's Raft term. Late replies to requests committed in that term do not count.
-        is_quit: Whether the host was only asked to quit. Such a host keeps serving until it handles the signal, so
-            the downtime starts at its last reply.
+        at: The `time.perf_counter` time at which the host was taken down.
+        term: The old host's Raft term. Only a request that was committed in a later term ends the downtime.
+        is_quit: Whether the host was asked to quit, rather than killed or suspended. Such a host keeps serving
+            requests until it handles the signal. The downtime then starts at the host's last reply instead of at
+            `at`.
     """
     earlier: set[str] = set()
     later: set[str] = set()
