@@ -221,7 +221,7 @@ def _replace_host(
     old, term = players.wait_for(players.host, _MIGRATION_S_MAX, "no player became the host", display.show)
     at, read = players.take_down(old, departure), {name: len(records) for name, records in players.records.items()}
     if at is None:
-        display.log("Skipping the quit: Windows can only ask a program to quit from a console.")
+        display.log("Skipping the step in which the host quits: on Windows, this step requires a console.")
         return
     display.log(_ACTIONS[departure].format(old))
 
