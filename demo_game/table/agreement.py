@@ -1,8 +1,10 @@
-"""Shows players that all replicas agree, by exchanging state digests taken at the same log indexes.
+"""Shows the players that all members have the same game state.
 
-The library runs its own digest check and emits `StateDiverged` on a mismatch. This module only feeds the display,
-where `9c1e77a0 on 3 of 3` means that all three members have that digest. Digests are sent as unreliable messages.
-A lost message is harmless, because another follows a second later.
+Each member hashes its game state at the same log indexes and broadcasts the hash, called a digest. The display
+then shows a line such as `9c1e77a0 on 3 of 3`, which means that all three members computed the digest 9c1e77a0.
+Digests are sent as unreliable messages. Losing a message is harmless, because the next one follows a second later.
+
+This comparison is only for display. The library runs its own check, and emits `StateDiverged` on a mismatch.
 """
 
 from __future__ import annotations
@@ -62,8 +64,11 @@ class Agreement(Observer):
     def summary(self, now: float) -> tuple[str, int, int]:
         """Return (digest, number of members that agree, number of members compared).
 
-        The digest is the newest one that could be compared, shortened to 8 hex digits. Both counts include this
-        member. Returns ("", 0, 0) until this member has computed its first digest.
+        The digest is this member's hash of the game state, shortened to 8 hex digits. It is taken at the latest
+        log index for which another member has also reported a hash, if there is such an index. Both counts include
+        this member.
+
+        Returns ("", 0, 0) until this member has computed its first hash.
         """
         own = dict(tuple(self._own))
         if not own:

@@ -1,10 +1,12 @@
 """The commands and replies of the game's state machine, as frozen dataclasses serialized by `coding`.
 
-An `Order` wraps a command with the sending seat and a serial number. The state machine ignores the serial number.
-It only makes each order's bytes unique, so that tests can count how often an order took effect.
+Every command is sent inside an `Order`, which adds the sender's seat and a serial number. The state machine
+ignores the serial number. The number makes each order unique, so that tests can count how often an order took
+effect.
 
-Each move carries the `turn` (counted across all games at this table) and `step` (attacks so far in that turn) that
-it was chosen for. A late or duplicated move is therefore refused instead of being applied to a different position.
+Every move states the point in the game at which it applies. `turn` identifies the turn, and `step` is the number
+of attacks already made in that turn. If a move arrives late or twice, these numbers no longer match the game
+state, and the move is refused.
 """
 
 from __future__ import annotations
@@ -47,7 +49,8 @@ class Leave:
 class Ready:
     """Command to mark the sender as ready, or as not ready if `nonce_hash` is empty.
 
-    `nonce_hash` is the hash of a secret nonce, which the player reveals later to help seed the dice.
+    Each player contributes a secret value, the nonce, to the game's random seed. This command carries only the
+    hash of the nonce. The player reveals the nonce itself when the game starts.
     """
 
     nonce_hash: bytes
@@ -91,7 +94,10 @@ class RemoveBot:
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """Command to start the game. The players then reveal the nonces that seed the dice and the map."""
+    """Command to start the game.
+
+    Each player then reveals a secret value, the nonce. The nonces form the random seed for the map and the dice.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +122,8 @@ class EndTurn:
 class Timeout:
     """Command with which the host reports that the turn timer has expired.
 
-    `epoch` must equal `Clock.epoch`, which changes with each new host, so a former host's timeout is refused.
+    `epoch` identifies the host that sent the command. It must equal `Clock.epoch`, which increases with every new
+    host. A late command from a former host is therefore refused.
     """
 
     turn: U32
@@ -125,7 +132,7 @@ class Timeout:
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """Command with which the host records how many milliseconds of the current turn have been used."""
+    """Command that the host sends periodically to save the elapsed time of the current turn."""
 
     turn: U32
     epoch: U32
@@ -209,9 +216,9 @@ Command = (
 )
 
 VERSION: Final = 2
-"""Version of the game rules, which the state machine reports as its `failover.StateMachine.version`.
+"""Version of the game rules. The state machine reports it to the library as its `version`.
 
-In version 1, there are only two maps, bots never concede, and `Table.opened_by` is not recorded.
+Version 2 added all maps beyond the first two, the `GiveUp` command and the `Table.opened_by` field.
 """
 
 
@@ -227,9 +234,10 @@ _KINDS: tuple[type[Command], ...] = Command.__args__
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """A command together with the seat that it is sent for.
+    """A command as it is sent to the host, together with the sender's seat and a serial number.
 
-    One member can play several seats, and `number` selects one of them. `serial` only makes each order unique.
+    One member can play several seats, and `number` identifies the seat that sends the command. `serial` has no
+    effect on the game. It distinguishes orders that would otherwise be identical.
     """
 
     command: Command
@@ -276,8 +284,8 @@ class Accepted:
 class Refused:
     """Reply to a command that was rejected and changed nothing. `reason` is shown to the player.
 
-    The library keeps replies in its replicated state to deduplicate retries. The wording of a reason must
-    therefore be the same in every version of the game, or replicas would diverge.
+    Never change the wording of a reason. The library stores replies in its replicated state, so that it can answer
+    a retried request. If two versions of the game worded a reason differently, their replicas would diverge.
     """
 
     reason: str

@@ -1,8 +1,8 @@
-"""Handlers for all commands except moves: seating, options, seeding the dice, chat and rematches.
+"""Handlers for the commands that manage seats, options, the start of a game, chat and rematches.
 
-The lobby is replicated like the game, so it survives a host migration. Any seated player may change options and
-start the game. Only the player who created the table may kick others. While that player is absent, the host may do
-so instead.
+The lobby is replicated like the game, so it survives a host migration. Any seated player may change the options
+and start the game. Only the player who created the table may kick other players. While the creator is absent, the
+host has that right instead.
 """
 
 from __future__ import annotations
@@ -37,11 +37,17 @@ from demo_game.table.table import (
 CHAT_LINE_MS = 2_000
 """Sustained chat rate limit: each seat may send one message per this many milliseconds."""
 CHAT_BURST_MS = 8_000
-"""Burst allowance of the chat rate limiter, in milliseconds. It lets a player send five messages at once."""
+"""How far a player may get ahead of the chat rate limit, in milliseconds.
+
+Each message counts as `CHAT_LINE_MS`, so this value lets a player send five messages at once.
+"""
 
 
 def require_seat(table: Table, sender: bytes, number: int) -> int:
-    """Return the index of the sender's seat. Raises Refusal if the sender has no seat."""
+    """Return the index in `table.seats` of the sender's seat. Raises Refusal if there is no such seat.
+
+    A member can play several seats, and `number` selects one of them.
+    """
     place = table.seat_of(sender, number)
     if place < 0:
         raise Refusal("take a seat first")
@@ -87,7 +93,10 @@ def _unique_name(table: Table, name: str) -> str:
 
 
 def leave(table: Table, place: int, now_ms: int) -> Table:
-    """Give up a seat. The seat is freed in the lobby and passes to a bot during a game."""
+    """Let a player leave the table.
+
+    In the lobby, the player's seat becomes free. During a game, a bot takes over the seat.
+    """
     return _vacate_seat(table, place, Standing.LEFT, f"{table.seats[place].name} leaves the table.", now_ms)
 
 
@@ -164,7 +173,10 @@ def remove_bot(table: Table, command: RemoveBot) -> Table:
 
 
 def ready(table: Table, command: Ready, place: int) -> Table:
-    """Mark a seat as ready and store the hash of its nonce, or mark it as not ready if the hash is empty."""
+    """Mark a player as ready, or as not ready if `command.nonce_hash` is empty.
+
+    The hash is stored in the seat, so that `reveal` can later check the player's nonce against it.
+    """
     require_lobby(table)
     if len(command.nonce_hash) not in (0, luck.NONCE_HASH_SIZE):
         raise Refusal("the nonce commitment is not a valid hash")
@@ -172,9 +184,11 @@ def ready(table: Table, command: Ready, place: int) -> Table:
 
 
 def start(table: Table, now_ms: int) -> Table:
-    """Start a game by entering the phase in which players reveal the nonces that seed the dice.
+    """Start a game by entering the `REVEAL` phase.
 
-    Disconnected players need not be ready: a bot plays for them until they reconnect.
+    In that phase, each player reveals a secret value, the nonce, and the nonces form the game's random seed. Every
+    connected player must be ready. A disconnected player need not be ready, because a bot plays for them until
+    they reconnect.
     """
     require_lobby(table)
     if len(table.seats) < PLAYERS_MIN:
@@ -188,7 +202,10 @@ def start(table: Table, now_ms: int) -> Table:
 
 
 def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
-    """Record a player's nonce for the dice seed, and set up the game once all nonces have been revealed."""
+    """Record a player's nonce, which is their contribution to the random seed.
+
+    Once every player has revealed a nonce, set up the game.
+    """
     if table.phase is not Phase.REVEAL:
         raise Refusal("nonces can only be revealed while a game is starting")
     seat = table.seats[place]
@@ -201,7 +218,7 @@ def reveal(table: Table, command: Reveal, place: int, now_ms: int) -> Table:
 
 
 def _unrevealed_seats(table: Table) -> list[Seat]:
-    """Return the seats whose players have sent the hash of a nonce but have not revealed the nonce yet."""
+    """Return the seats whose players have yet to reveal their contribution to the random seed."""
     return [s for s in table.seats if s.nonce_hash and not s.nonce and s.standing is Standing.PLAYING]
 
 
@@ -210,10 +227,11 @@ def _deal_if_revealed(table: Table, now_ms: int) -> Table:
 
 
 def deal(table: Table, now_ms: int) -> Table:
-    """Derive the seed from the revealed nonces, shuffle the turn order and set up the starting position.
+    """Compute the random seed, shuffle the turn order and set up the starting position.
 
-    Players who did not reveal a nonce do not contribute to the seed, and the chat names them. If no nonce was
-    revealed, the seed would be predictable, so the table returns to the lobby instead.
+    The seed is derived from the secret values (nonces) that the players have revealed. If some players have not
+    revealed theirs, the game starts without those nonces, and a chat announcement lists the players. Without any
+    nonce, the seed would be predictable, so the table returns to the lobby instead.
     """
     silent = ", ".join(seat.name for seat in _unrevealed_seats(table))
     if silent:
@@ -252,7 +270,10 @@ def rematch(table: Table, now_ms: int) -> Table:
 
 
 def chat(table: Table, command: Chat, place: int, now_ms: int) -> Table:
-    """Post a chat message. Each seat is limited to a burst of five messages and then one every 2 seconds."""
+    """Post a chat message.
+
+    Messages are rate limited. A player can send five messages at once, and after that one message every 2 seconds.
+    """
     text = clean(command.text, CHAT_LENGTH_MAX)
     if not text:
         raise Refusal("the chat message is empty")

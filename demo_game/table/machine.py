@@ -49,19 +49,20 @@ if TYPE_CHECKING:
     import failover
 
 HostCommand = HostChanged | Timeout | Tick | Away | GiveUp
-"""Commands that only the host may issue.
+"""Commands that only the host may send.
 
-The host also issues two kinds of player commands: moves on behalf of bots, and `Back` when a member reconnects.
+The host also sends some commands that players can send too. It sends the bots' moves, and it sends `Back` when a
+member reconnects.
 """
 
 _CHUNK_SIZE = 4_096
 
 
 DIGEST_EVERY = 8
-"""Number of log entries between two digests of the game state.
+"""The game state is hashed once per this many log entries.
 
-Not every entry gets a digest, because computing one encodes the whole state. The entries are chosen by log index,
-so all members pick the same ones.
+Hashing after every entry would be too slow, because each hash requires encoding the whole state. The log index
+determines which entries are hashed, so all members hash the same states.
 """
 
 
@@ -92,9 +93,9 @@ class Observer:
 class Hexhold:
     """The game's `failover.StateMachine`, whose state is a `Table`.
 
-    Version 2 of the rules adds commands and records which member created the table. The creator is recorded when
-    the first `HostChanged` entry is applied. That entry is never part of a replay, so replays do not need this
-    step.
+    Since version 2 of the rules, `apply` records the first host as the table's creator. Replays bypass `apply` and
+    call `apply_order_untrusted` directly. They still reach the same state, because every replay starts after the
+    creator was recorded.
     """
 
     version = VERSION
@@ -142,7 +143,7 @@ class Hexhold:
             observer.restored(self._table)
 
     def digest(self) -> bytes:
-        """Return a 16-byte hash of the game state. The user interface displays the first four bytes."""
+        """Return a 16-byte hash of the game state. Players see the first four bytes of the hash on screen."""
         return digest_of(self._table)
 
 
@@ -158,7 +159,7 @@ def digest_of(table: Table) -> bytes:
 
 
 def whole_ms(time: float) -> int:
-    """Convert a timestamp from seconds to whole milliseconds, which keeps floats out of the game state."""
+    """Convert a timestamp from seconds to whole milliseconds, because the game state stores no floats."""
     return int(time * 1_000)
 
 
@@ -167,8 +168,9 @@ def apply_order_untrusted(
 ) -> tuple[Table, Reply]:
     """Decode and apply an `Order`, and return the new game state and the reply.
 
-    Malformed bytes are refused. Commands that were introduced after rules version `version` are also refused,
-    because a member that runs that older version would refuse them too.
+    Malformed bytes are refused. `version` is the version of the rules that the cluster currently uses. A command
+    from a newer version is also refused. Members that run the older version cannot apply such a command, and all
+    members must reach the same result.
     """
     try:
         order = decode_order_untrusted(body)
@@ -228,7 +230,10 @@ def _apply_host_command(table: Table, command: HostCommand | Back, now_ms: int) 
 
 
 def _apply_player_command(table: Table, order: Order, sender: bytes, now_ms: int) -> Table:
-    """Apply a player's command and mark the player as present. Every command but `Join` requires a seat."""
+    """Apply a player's command, and mark the player as connected and active.
+
+    The player must already have a seat, unless the command is `Join`.
+    """
     command = order.command
     if isinstance(command, Join):
         return lobby_commands.join(table, command, sender, order.number, now_ms)

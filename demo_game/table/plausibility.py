@@ -1,8 +1,8 @@
 """Validates game states (`Table` objects) that come from untrusted snapshots and replay files.
 
-The rules trust the state that they are given, so a forged state could make them fail in arbitrary ways, and its
-player names could contain terminal escape codes. Every state that the state machine can produce passes these
-checks.
+The game rules assume that the state is valid, so a forged state could make them fail in arbitrary ways. A forged
+state could also hide terminal escape codes in player names. The checks never reject a state that the state machine
+itself produced.
 """
 
 from __future__ import annotations
@@ -14,7 +14,10 @@ from demo_game.rules.rules import DICE_MAX, PLAYERS_MAX, PLAYERS_MIN, ROUNDS_MAX
 from demo_game.table.table import LINES_MAX, NAME_LENGTH_MAX, Phase, Seat, Table, has_controls
 
 _LINE_LENGTH_MAX = 1_000
-"""Maximum length of a chat line, in characters. The longest real line names all eight players."""
+"""Maximum length of a chat line, in characters.
+
+The limit leaves room for the longest line that the game produces, an announcement that lists all eight players.
+"""
 _MEMBER_SIZE_MAX = 32
 _FACES = range(1, 7)
 
@@ -52,7 +55,8 @@ def validation_error(table: Table) -> str | None:
 
 def _is_valid_seat(seat: Seat) -> bool:
     return (
-        0 < len(seat.name) <= NAME_LENGTH_MAX + 2  # allows for the number appended to a duplicate name
+        # A duplicate name gets a number appended, which takes two more characters.
+        0 < len(seat.name) <= NAME_LENGTH_MAX + 2
         and not has_controls(seat.name)
         and len(seat.member) <= _MEMBER_SIZE_MAX
         and seat.colour < PLAYERS_MAX
@@ -61,9 +65,10 @@ def _is_valid_seat(seat: Seat) -> bool:
 
 
 def _game_validation_error(table: Table, position: Position) -> str | None:
-    """Validate the parts of the state that exist only during a game. Return the first problem, or None.
+    """Check the parts of the state that exist only during a game.
 
-    The map type is checked first, because an unknown type is not safe to generate a map from.
+    Returns a description of the first problem found, or None. The map type is checked first, because later checks
+    generate the map, and doing so is unsafe for an unknown type.
     """
     if position.size not in SIZES:
         return "the map type is unknown"

@@ -1,9 +1,13 @@
 """The `Table`: the lobby and game state as one immutable value, replicated on every member.
 
-Every change creates a new table, so the same object serves as the state machine's state, as the view that the user
-interface reads, and as the source of a snapshot. All times are whole milliseconds of cluster time, a shared clock
-that pauses while there is no host. Nothing here reads a clock, generates random numbers or depends on set
-ordering.
+Every change creates a new table. The state machine can therefore share its current table with the user interface,
+or take a snapshot of it, without making a copy.
+
+All times are whole milliseconds of cluster time. Cluster time is a clock that all members share, and it pauses
+while there is no host.
+
+The code in this module is deterministic. It never reads a clock, generates random numbers or depends on the
+iteration order of a set.
 """
 
 from __future__ import annotations
@@ -47,7 +51,7 @@ class Phase(IntEnum):
 
 
 class Standing(IntEnum):
-    """Whether a seat's human player is still playing, has surrendered or has left."""
+    """A human player's status in the current game: still playing, surrendered or left."""
 
     PLAYING = 0
     SURRENDERED = 1
@@ -91,27 +95,36 @@ class Seat:
     member: bytes
     """ID of the member that plays this seat, or empty for a bot."""
     number: U8
-    """A number that tells seats apart when one member plays several of them."""
+    """Identifies this seat among the seats of the same member, since one member can play several seats."""
     name: str
     colour: U8
     """Index (0 to 7) of the seat's color and symbol. It does not change when the seats are reordered."""
     skill: U8 = 0
     """The bot's `Skill` value, or 0 for a human player."""
     nonce_hash: bytes = b""
-    """Hash of the secret nonce that the player contributes to the dice seed, or empty if not ready."""
+    """Hash of the player's nonce, or empty if the player is not ready.
+
+    The nonce is the player's secret contribution to the game's random seed.
+    """
     nonce: bytes = b""
     standing: Standing = Standing.PLAYING
     away_ms: U64 = 0
-    """Cluster time at which the player's member disconnected, or 0 while it is connected."""
+    """Time at which the player disconnected, or 0 while the player is connected."""
     missed: U8 = 0
     """Number of consecutive turns in which the player gave no input."""
     acted: bool = False
     """Whether the player has given any input during this turn."""
     chat_ms: U64 = 0
-    """The cluster time (ms) up to which this seat has used its chat allowance, for rate limiting."""
+    """The state of this seat's chat rate limiter: the time at which its allowance is full again.
+
+    Each message moves this time further into the future. A message is refused if the time is too far ahead.
+    """
     dice_thrown: U32 = 0
     pips: U32 = 0
-    """The sum of all dice that this seat has rolled. Dividing by `dice_thrown` gives 3.5 for average luck."""
+    """The total of all dice values that this seat has rolled.
+
+    For a player with average luck, `pips / dice_thrown` is 3.5.
+    """
 
     @property
     def is_person(self) -> bool:
@@ -139,21 +152,25 @@ class Options:
 class Clock:
     """The replicated state of the turn timer.
 
-    `mark_ms` is the cluster time of the last update. After a host migration, the time since then is not charged to
-    the player.
+    The timer is updated only from time to time, and `mark_ms` is the time of the last update. After a host
+    migration, the timer resumes from that update. The time between the update and the migration does not count
+    against the player.
     """
 
     epoch: U32 = 0
-    """Incremented for each new host, so that a timeout from a former host is refused."""
+    """A counter that increases with every new host.
+
+    The host includes the counter in its timer commands, so that a late command from a former host can be refused.
+    """
     used_ms: U32 = 0
-    """Milliseconds of the current turn that had been used at the cluster time `mark_ms`."""
+    """Elapsed time of the current turn in milliseconds, as of the timer's last update at `mark_ms`."""
     mark_ms: U64 = 0
     started_ms: U64 = 0
-    """Cluster time at which the current turn began."""
+    """Time at which the current turn began, on the clock that all members share."""
     moved_ms: U64 = 0
     """Cluster time of the last move. A bot's pause before its next move is measured from this time."""
     refunds: U8 = 0
-    """Number of times that a host migration has given the player extra time during this turn."""
+    """Number of times that the player was given extra time in this turn because of a host migration."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,10 +187,12 @@ class Line:
     def shown(self) -> str:
         """The line's text as it is displayed to players.
 
-        `text` is part of the replicated state and of replay digests, so its wording can never change. This
-        property rewords announcements for display instead. It also drops the stored statement that the previous
-        host left, because that host may only have been slow. A player who really is disconnected is marked as such
-        in the list of seats.
+        The wording of `text` can never change, because `text` is part of the replicated state, and replay files
+        store hashes of that state. This property therefore rewords announcements for display.
+
+        After a host migration, `text` states that the previous host left. This property omits that sentence,
+        because the previous host may only have been slow. If the player really is disconnected, the list of seats
+        shows it.
         """
         text = self.text.partition(" left. ")[2] or self.text if self.kind is LineKind.HOST else self.text
         for pattern, wording in _DISPLAY_WORDING.get(self.kind, ()):
@@ -201,14 +220,17 @@ class Table:
     host: bytes = b""
     """ID of the current host, or empty until the first host announces itself."""
     hosts: U32 = 0
-    """Number of times that a member has become the host."""
+    """Number of hosts that this table has had. A member counts again each time it regains the role."""
     opened_by: bytes = b""
     """ID of the member that created the table, or empty for tables created under version 1 of the rules."""
     LATER: ClassVar = 1
 
     @property
     def turn(self) -> int:
-        """A number that identifies the current turn across all games. Moves and timeouts must carry it."""
+        """A number that identifies the current turn, and is unique across all games at this table.
+
+        Moves and timeouts include this number, so that a command for an earlier turn can be refused.
+        """
         return self.game << 16 | (self.position.turn if self.position else 0)
 
     @property
@@ -234,7 +256,11 @@ class Table:
 
     @property
     def limit_ms(self) -> int | None:
-        """The time limit in milliseconds for the current turn or for revealing nonces, or None if unlimited."""
+        """The current time limit in milliseconds, or None if there is no limit.
+
+        During a game, this is the limit for one turn. While a game is starting, it is the time that players have
+        to reveal their contributions to the random seed.
+        """
         if self.phase is Phase.REVEAL:
             return REVEAL_MS
         return self.options.turn_s * 1_000 or None if self.phase is Phase.PLAY else None
@@ -248,7 +274,8 @@ class Table:
     def enforced_limit_ms(self) -> int | None:
         """The time limit that the host enforces, in milliseconds, or None if there is no limit.
 
-        A game with only one human player has no turn limit, unless the limit was changed from its default.
+        The value equals `limit_ms`, with one exception: the default turn limit is not enforced if only one human
+        is playing. A turn limit other than the default is always enforced.
         """
         is_usual = self.phase is Phase.PLAY and self.options.turn_s == TURN_S
         return None if is_usual and self.is_alone else self.limit_ms
@@ -259,7 +286,10 @@ class Table:
         return self.position.seal if self.position else b""
 
     def seat_of(self, member: bytes | None, number: int) -> int:
-        """Return the index of a member's seat, or -1 if the member has no seat with this number."""
+        """Return the index in `seats` of a member's seat, or -1 if there is no such seat.
+
+        A member can play several seats, and `number` selects one of them.
+        """
         for place, seat in enumerate(self.seats):
             if seat.is_person and seat.member == member and seat.number == number:
                 return place
@@ -291,8 +321,11 @@ def playing(table: Table) -> list[int]:
 def bots_give_up(table: Table) -> bool:
     """Return True if the bots may concede the game.
 
-    They may if a bot is playing the current turn, another seat is certain to win, and no human except that winner
-    is still in the game.
+    All of these conditions must hold:
+
+    - A bot is playing the current turn.
+    - A different seat is certain to win.
+    - No human is still in the game, except possibly the winner.
     """
     if table.position is None or table.phase is not Phase.PLAY or substitute_bot(table) is None:
         return False
@@ -301,11 +334,13 @@ def bots_give_up(table: Table) -> bool:
 
 
 def substitute_bot(table: Table) -> tuple[Skill, int] | None:
-    """Return (skill, earliest cluster time in ms) for the bot that may play the current turn.
+    """Return the skill level of the bot that plays the current turn, and the earliest time it may move.
 
-    Returns None if only the human player may move. A bot plays immediately if the seat belongs to a bot, or if the
-    player has surrendered, left or missed two turns. For a disconnected player, the bot waits 30 seconds from the
-    start of the turn or from the disconnect, whichever is later.
+    Returns None if only the human player may move.
+
+    The time is 0, meaning immediately, if the seat belongs to a bot. It is also 0 if the human player has
+    surrendered, left or missed two turns in a row. If the player is disconnected, the bot waits 30 seconds. The
+    wait begins at the start of the turn or at the disconnect, whichever is later.
     """
     seat = table.on_turn
     if seat is None:
@@ -361,7 +396,8 @@ _CONTROLS: Final = (
     (0x00, 0x1F),  # C0 controls, including line breaks and escape
     (0x7F, 0x9F),  # DEL and the C1 controls
     (0xAD, 0xAD),  # soft hyphen
-    # This range and the following ones include bidirectional text controls, which can reverse the rest of a line.
+    # The remaining ranges hold invisible characters. They include the bidirectional text controls, which can make
+    # the rest of a line display backward.
     (0x061C, 0x061C),
     (0x200B, 0x200F),
     (0x2028, 0x202E),

@@ -1,11 +1,14 @@
 """Handlers for the commands of a running game: moves, the turn timer, disconnects and host migration.
 
-The turn timer pauses while there is no host. The time used is written to the replicated state with every attack
-and with a `Tick` that the host sends every 5 seconds. The replicated timer is therefore at most 5 seconds behind,
-and after a host migration the player gets the unrecorded time back.
+The turn timer pauses while there is no host. The elapsed time of a turn is saved in the replicated state with
+every attack, and with a `Tick` command that the host sends every 5 seconds. A new host resumes the timer from the
+saved value, so a host migration can give the player up to 5 extra seconds.
 
-A new host's first command tops up the current player's remaining time to 10 seconds, at most three times per turn.
-It also increments the timer's epoch, so that a late timeout from the old host is refused.
+If the player has less than 10 seconds left after a migration, the remaining time is raised to 10 seconds. This
+happens at most three times per turn.
+
+Each new host also increments the counter `Clock.epoch`. Timer commands must carry the current value, so a late
+timeout from the old host is refused.
 """
 
 from __future__ import annotations
@@ -40,13 +43,14 @@ _WON = {
 
 
 def move(table: Table, command: Attack | EndTurn, place: int | None, now_ms: int) -> tuple[Table, Battle | None]:
-    """Apply a move, and return the new game state and the battle, which is None unless the move attacks.
+    """Apply a move. Return the new game state and the battle, which is None unless the move is an attack.
 
     Args:
         table: The state before the move.
-        command: The move, with the turn and step that it was chosen for.
-        place: Index of the sender's seat, or None if the host moves for a bot or an absent player.
-        now_ms: Cluster time in milliseconds.
+        command: The move. It is refused unless its `turn` and `step` match those of `table`.
+        place: Index of the sender's seat, or None if the host sent the move on behalf of a bot or an absent
+            player.
+        now_ms: The current time in milliseconds, on the clock that all members share.
     """
     if table.phase is not Phase.PLAY or table.position is None:
         raise Refusal("no game is running")
@@ -88,7 +92,11 @@ def _apply_move(table: Table, made: rules.Move, now_ms: int) -> tuple[Table, Bat
 
 
 def _end_turn(table: Table, place: int | None, now_ms: int) -> Table:
-    """End the turn. `place` is the seat of the human who ended it, or None for a bot or a timeout."""
+    """End the current turn.
+
+    If a human player ended the turn, `place` is the index of that player's seat. If a bot or a timeout ended the
+    turn, `place` is None.
+    """
     assert table.position is not None
     before = table.position
     if place is not None:
@@ -120,7 +128,10 @@ def _finish_if_over(table: Table, now_ms: int) -> Table:
 
 
 def give_up(table: Table, command: GiveUp, now_ms: int) -> Table:
-    """End the game by surrender when only bots remain against a player who is certain to win."""
+    """End the game by letting the bots concede to a player who is certain to win.
+
+    The command is refused if any other human player is still in the game.
+    """
     if (command.turn, command.step) != (table.turn, table.step):
         raise Refusal("the move arrived too late")
     bot = substitute_bot(table)
@@ -167,7 +178,10 @@ def tick(table: Table, command: Tick, now_ms: int) -> Table:
 
 
 def _used(table: Table, now_ms: int) -> int:
-    """Return the milliseconds used in this turn, capped to fit 32 bits since a turn may have no limit."""
+    """Return the elapsed time of the current turn in milliseconds.
+
+    The result is capped to fit in 32 bits, because a turn without a time limit can last indefinitely.
+    """
     return min(table.used_ms(now_ms), 0xFFFF_FFFF)
 
 
@@ -184,8 +198,8 @@ def away(table: Table, command: Away, now_ms: int) -> Table:
 def back(table: Table, command: Back, sender: bytes | None) -> Table:
     """Mark a member's seats as reconnected.
 
-    If the command comes from the player and not from the host, the player also takes the seat back from any bot
-    that was standing in.
+    Either the host or the player can send this command. If the player sent it, the player also counts as active
+    again, so any bot that was playing for them stops.
     """
     member = command.member if sender is None else sender
     places = [p for p, s in enumerate(table.seats) if s.is_person and s.member == member]
@@ -202,7 +216,8 @@ def back(table: Table, command: Back, sender: bytes | None) -> Table:
 def host_changed(table: Table, command: HostChanged, now_ms: int) -> Table:
     """Record a new host, and give the current player extra time if the turn has almost run out.
 
-    This also increments the timer's epoch, so that timer commands from the previous host are refused.
+    This function also increments the counter `Clock.epoch`. Timer commands from the previous host still carry the
+    old value, so they are refused.
     """
     old, new = table.host, command.member
     if len(new) > MEMBER_SIZE_MAX:

@@ -1,8 +1,11 @@
 """Renders the board as text, for terminals, logs and computers without a display.
 
-`render` is a pure function of a scene and a terminal size; 80 x 24 is enough for the standard map. Each map cell
-is two characters wide. Adjacent territories of the same owner get different shades, so that borders are visible
-without lines. Each territory shows its owner's glyph and its dice count at its center.
+`render` is a pure function that turns a `Scene` into text of a given size. The standard map fits in 80 columns and
+24 rows.
+
+Each map cell is two characters wide. Borders are not drawn. Instead, adjacent territories of the same owner get
+different shades of the owner's color. The center of each territory shows the owner's symbol and the number of
+dice.
 """
 
 from __future__ import annotations
@@ -44,9 +47,13 @@ class NetworkRow:
 
     name: str
     role: str
-    """The member's role: `host`, `voter`, `warm` (a non-voting learner) or `gone` (disconnected).
+    """The member's role, as one of these strings.
 
-    The value is `player` if the role is unknown.
+    - `host`: The member is the host.
+    - `voter`: The member votes in host elections.
+    - `warm`: The member keeps a copy of the game but does not vote.
+    - `gone`: The member is disconnected.
+    - `player`: The role is unknown.
     """
     rtt_ms: float | None = None
 
@@ -63,16 +70,24 @@ class Scene:
     machines: tuple[NetworkRow, ...] = ()
     banner: str = ""
     tone: str = "moved"
-    """Selects the banner's color: `silent` is amber, `moved` is green and `alone` is red.
+    """The kind of event that the banner reports, which determines the banner's color.
 
-    The names stand for an unresponsive host, a completed host migration and a lost quorum.
+    - `silent` (amber): The host is not responding.
+    - `moved` (green): A host migration has completed.
+    - `alone` (red): Too few members are connected for the game to continue.
     """
     digest: str = ""
-    """The state digest line for the side panel, such as `9c1e77a0 on 3 of 3`."""
+    """A line for the side panel that shows how many members agree on the game state.
+
+    For example, `9c1e77a0 on 3 of 3` means that all three members computed the state hash 9c1e77a0.
+    """
     names: bool = False
     """Whether to label territories with their names, which players need in order to type moves."""
     story: tuple[str, ...] = ()
-    """Extra lines for the event log that are not part of the replicated state, such as a migration's duration."""
+    """Extra lines to show in the event log, such as the duration of a host migration.
+
+    These lines are local: they are not part of the replicated game state.
+    """
 
 
 def render(scene: Scene, width: int = 80, height: int = 24) -> Text:
@@ -147,8 +162,8 @@ def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], 
         return
     ground = shaded(SEATS[colour], shades[territory])
     name = _named_here(position.land, cell) if scene.names else ""
-    # Fill the cell with its owner's letter, in the same color as the background. The letter is invisible on a
-    # color terminal, but identifies the owner on a monochrome one.
+    # Unless the cell shows the territory's name, fill it with a letter that identifies the owner. The letter has
+    # the same color as its background, so it is visible only on a terminal without color.
     ink = shaded(ground, 40) if name else ground
     line.append(
         name or "abcdefgh"[colour] * 2, Style(color=hex_code(ink), bgcolor=hex_code(ground), bold=bool(name))
@@ -168,7 +183,10 @@ def _named_here(land: Land, cell: int) -> str:
 
 @lru_cache(maxsize=16)
 def _shades(land: Land, owners: bytes) -> tuple[int, ...]:
-    """Assign each territory a shade that differs from its neighbors of the same owner, using greedy coloring."""
+    """Return a shade for each territory, so that adjacent territories of one owner look different.
+
+    The shades are assigned by greedy graph coloring.
+    """
     shades: list[int] = []
     for territory, owner in enumerate(owners):
         near = {shades[n] for n in land.neighbours[territory] if n < territory and owners[n] == owner}
@@ -245,8 +263,8 @@ def _dice(table: Table) -> Text:
 def _side(scene: Scene, width: int, rows: int) -> list[Text]:
     """Return the rows of the side panel: the players, the network, the event log and a footer.
 
-    The footer shows the state digest and the seal, which is a fingerprint of the next attack's dice roll. The
-    event log takes up all remaining rows.
+    The footer shows two hashes: one of the game state, and one of the next attack's dice roll (the "seal"). The
+    event log fills the rows that the other sections leave free.
     """
     table = scene.table
     lines = [_player(scene, place, width) for place in range(len(table.seats))]
@@ -271,7 +289,12 @@ def _title(text: str, width: int) -> Text:
 
 
 def _player(scene: Scene, seat_index: int, width: int) -> Text:
-    """Return a player's row: turn marker, glyph, name, host crown, status, territories, income and reserve."""
+    """Return the side panel's row for one player.
+
+    The row starts with a marker if it is the player's turn. The player's symbol and name follow, then a crown if
+    the player is the host, and a status note. The row ends with three numbers: territories owned, dice earned per
+    turn and dice in reserve.
+    """
     table = scene.table
     seat = table.seats[seat_index]
     numbers = ""

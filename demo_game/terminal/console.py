@@ -130,7 +130,8 @@ async def play_in_terminal(config: SessionConfig, setup_commands: tuple[Command,
 def invitation_with(ticket: str) -> str:
     """Return the instructions that tell other players how to join with `ticket`.
 
-    They ask for the ticket to be pasted at a prompt, which keeps it out of the shell history.
+    The instructions have players paste the ticket at a prompt. A ticket on the command line would end up in the
+    shell history.
     """
     return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 
@@ -160,10 +161,10 @@ class _TerminalPlayer:
         self.invitation = ""
         """The joining instructions, shown below the board while the table is in the lobby."""
         self.code = ""
-        """The active short code, or "" if there is none.
+        """The short code with which other players can currently join, or "" if there is none.
 
-        The code is invalidated when the game starts, so that it can be guessed or misused for no longer than
-        needed.
+        The code is invalidated when the game starts, which limits the time in which an outsider could guess or
+        misuse it.
         """
         self._messages: deque[str] = deque(maxlen=LINES_KEPT)
         self._is_playing = False
@@ -202,9 +203,10 @@ class _TerminalPlayer:
         return not isinstance(reply, Refused)
 
     async def poll_table(self, solo: bool) -> None:
-        """Poll the table, redraw the board when it changes, and send the commands that need no typing.
+        """Poll the game state, redraw the board when the state changes, and send routine commands.
 
-        Those commands take a seat, reveal the player's share of the random seed, and start a solo game.
+        Without any input from the player, this method takes a seat and reveals the player's contribution to the
+        random seed. In a solo game, it also starts the game.
         """
         await self.send(Join(self.player.name))
         shown: Table | None = None
@@ -262,7 +264,8 @@ class _TerminalPlayer:
     async def read_commands(self) -> None:
         """Handle typed commands until the player types `quit` or the input ends.
 
-        If the process has no interactive input at all, wait forever instead, so that the game keeps running.
+        If standard input is empty and is not a terminal, this method never returns. The game then keeps running
+        without input, for example under `nohup`.
         """
         was_read = False
         while line := await trio.to_thread.run_sync(_read_line, abandon_on_cancel=True):

@@ -46,7 +46,7 @@ def as_boards(replay: Replay, path: Path, speed: float) -> None:
 
 
 def scenes(replay: Replay, name: str) -> Iterator[Scene]:
-    """Yield one scene (a frame to render) for each replay entry that visibly changes the table.
+    """Yield a `Scene` to draw for each replay entry that changes what the players see.
 
     Raises:
         BadReplay: If an entry cannot be applied.

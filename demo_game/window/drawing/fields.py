@@ -19,7 +19,7 @@ class Field:
 
     def type(self, typed: str) -> None:
         """Insert typed or pasted text at the cursor, dropping control characters."""
-        # `clean` strips leading and trailing spaces, which would make it impossible to type a space.
+        # Handle a single typed space separately, because `_sanitize` would strip it.
         kept = " " if typed == " " else _sanitize(typed)
         room = max(0, self.length_max - len(self.text))
         self.was_truncated = len(kept) > room

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 Measure = Callable[[str, float, bool], float]
 """A function that takes (text, font size, bold) and returns the width of the text.
 
-The size and the width are in page units, which are the pixels of a 1280x720 window.
+The font size and the width are in layout units, which scale with the window. In a 1280x720 window, one unit is one
+pixel.
 """
 
 WIDTH_MIN, HEIGHT_MIN = 1280.0, 720.0
