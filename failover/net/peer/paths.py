@@ -1,14 +1,19 @@
-"""Chooses the network path to one peer, and probes for alternatives (path migration and NAT hole punching).
+"""Chooses the network path to one peer, and probes for alternatives.
 
-Up to four paths are tracked, and one of them is active. A valid datagram from another address does not switch
-paths by itself, because an on-path attacker may have rewritten its source. The address must first be validated: a
-PING to it must be answered from it. It then takes over if the active path has gone silent or is clearly slower.
-QUIC does the same (RFC 9000, sections 8.2 and 9.3).
+This module implements path migration and NAT hole punching. It tracks up to four paths, and sends on one of them,
+the *active* path.
 
-When the active path stops delivering replies, it becomes *suspect*. Critical datagrams are then also sent over the
-best other path, and the receiver's replay window drops the duplicate, so a laptop that changes networks loses only
-a few heartbeats. A *search* starts as well: several rounds of PINGs to all candidate addresses and relays. These
-probes are rate limited, because an address that a peer claims may belong to a victim.
+A valid datagram from a new address is not enough to switch paths, because an attacker along the route could have
+rewritten its source address. The new path must first be *validated*: a PING to its address must be answered from
+that same address. A validated path takes over if the active path has gone silent or is clearly slower. QUIC does
+the same (RFC 9000, sections 8.2 and 9.3).
+
+When a reply on the active path is overdue, that path becomes *suspect*, and two things happen:
+
+- *Critical* datagrams, such as Raft messages, are also sent over the best other path. If both copies arrive, the
+  receiver drops the second. A laptop that changes networks therefore loses only a few heartbeats.
+- A *search* starts, which sends several rounds of PINGs to all of the peer's addresses and relays. These PINGs are
+  rate limited, because a malicious peer could advertise a victim's address as its own.
 """
 
 from __future__ import annotations
@@ -34,7 +39,7 @@ PING_LIFE_S = 10.0
 Such a delay means that a computer was asleep, and says nothing about the path.
 """
 PING_BACK_S = 1.0
-"""When a PING arrives, this member also sends a PING of its own if it has not sent one for this many seconds."""
+"""The minimum time since this member's last PING, in seconds, before it pings back a peer that pinged it."""
 REVALIDATE_S = 0.2
 """The interval between PINGs on an active path that has not been validated yet."""
 SUSPECT_MIN_S = 0.05
@@ -43,22 +48,32 @@ SUSPECT_MIN_S = 0.05
 On a path where replies usually take longer, the wait is longer too.
 """
 ASSURED_LEADING_S, ASSURED_FOLLOWING_S = 0.5, 1.5
-"""How long, in seconds, the active path is trusted after a PONG has confirmed it.
+"""How long the active path is trusted after a PONG has confirmed it, in seconds.
 
-During that time, datagrams that the peer sends over other paths do not trigger another check. The first value
-applies to the member with the smaller public key, and the second to the other member. The difference breaks the
-tie when two paths work and each side prefers a different one: the first member revalidates its path in time and
-keeps it, while the second sees its own path go silent and switches.
+Normally, a datagram that arrives over another path triggers a check of the active path. While the active path is
+trusted, that check is skipped.
+
+The member with the smaller public key uses the shorter time, and the other member uses the longer time. This
+breaks the tie when two paths work and each member sends on a different one. The member with the shorter time
+rechecks its path before the path counts as silent, and so keeps it. The other member does not recheck in time, so
+its path goes silent and it switches.
 """
 DOUBTED_AGAIN_S = 5.0
-"""If the peer uses another path again within this many seconds of the last check, only the active path is pinged.
+"""The minimum time between path searches that are triggered by a datagram on an inactive path, in seconds.
 
-After a longer interval, all of the peer's candidate addresses are probed as well.
+Such a datagram causes a check of the active path. If the previous check was more recent than this, only the active
+path is pinged. Otherwise, all of the peer's addresses are probed.
 """
 REPLY_TIME_MAX_S = 1.0
-"""The cap on a measured reply time, in seconds. A longer one may only mean that either computer was asleep."""
+"""Measured reply times are capped at this many seconds.
+
+A longer delay could just mean that one of the two computers was asleep.
+"""
 SWITCH_BACK_DELAY_S = 2.0
-"""A path that was just abandoned is not chosen again for this long, unless its replacement fails."""
+"""After a path switch, how many seconds must pass before switching back to the previous path.
+
+The delay does not apply if the new path fails.
+"""
 PROBE_ROUNDS_S = (0.0, 0.1, 0.2, 0.4, 0.8)
 """When each round of PINGs is sent during a search for a path, in seconds from the start of the search.
 
@@ -80,9 +95,10 @@ class PeerAddresses:
     """The addresses that the peer itself advertises."""
 
     def candidates(self, own: tuple[Address, ...]) -> list[Address]:
-        """Return the peer's addresses that are safe to probe, starting with those that the peer advertises.
+        """Return the peer's addresses that are safe to probe, with the advertised ones first.
 
-        `own` holds this member's addresses, which determine what is safe (see `is_safe_target`).
+        `own` is this member's addresses. `is_safe_target` needs them to decide, for example, whether loopback is
+        allowed.
         """
         unique = dict.fromkeys((*self.claimed, *self.known))
         return [address for address in unique if is_safe_target(address, own)][:CANDIDATES_MAX]
@@ -128,9 +144,10 @@ class Paths:
         self.deadline = INFINITE
         """When `tick` must send the next round of probes."""
         self._unvalidated: Path | None = None
-        """The active path if it has not been validated yet, or else None.
+        """The active path while it awaits validation, or None at all other times.
 
-        A path that was learned from a handshake needs validation, because the source address may have been forged.
+        A path that was learned from a handshake needs validation, because the source address could have been
+        forged.
         """
         self._pings: dict[int, tuple[float, AnyAddress]] = {}
         """The send time and the destination of each unanswered PING, by token."""
@@ -143,12 +160,15 @@ class Paths:
         on it.
         """
         self._doubted_since = INFINITE
-        """When the peer began to send over other paths, which suggests that the active path is broken.
+        """When a datagram on another path first suggested that the active path is broken.
 
-        A PONG on the active path resets this to infinity.
+        The value is infinity while there is no such doubt. A PONG on the active path ends the doubt.
         """
         self._searched_for = -INFINITE
-        """The start time of the last outage that triggered a path search, so that each triggers only one."""
+        """The start time of the most recent outage that triggered a path search.
+
+        It keeps one outage from triggering several searches.
+        """
         self._previous: AnyAddress | None = None
         self._probe_rounds: list[float] = []
         self._probe_limit: TokenBucket | None = None
@@ -171,10 +191,13 @@ class Paths:
     # Sending.
 
     def send(self, datagram: bytes, now: float, is_critical: bool, is_relaying: bool) -> None:
-        """Send a datagram over the active path or, if replies on it are overdue, over another path that works.
+        """Send a datagram to the peer, normally over the active path.
 
-        While replies are overdue, a critical datagram is sent over both paths. A datagram that carries a RELAY
-        frame is never relayed itself.
+        If a reply on the active path is overdue and another path works, the other path is used instead. With
+        `is_critical`, both paths are then used.
+
+        `is_relaying` means that the datagram carries a RELAY frame. Such a datagram must not go through a second
+        relay.
         """
         active = self.active
         assert active is not None
@@ -183,7 +206,7 @@ class Paths:
             return
         if self._unvalidated is not None and not self._unvalidated.try_charge(len(datagram), now):
             self._context.counters["send: to an address that has not answered"] += 1
-        elif type(active) is Address:  # Saves a call in the common case.
+        elif type(active) is Address:  # fast path for direct addresses: skip `NetContext.send`
             self._context.transmit(datagram, active)
         else:
             self._context.send(datagram, active, now)
@@ -232,14 +255,16 @@ class Paths:
         while len(self._pings) > PINGS_MAX:
             del self._pings[next(iter(self._pings))]
         datagram = channel.seal(frames.ping(token))
-        if self._charge(target, len(datagram), now):  # If the PING is blocked, the peer will retry the handshake.
+        # The anti-amplification limit can block this PING. The connection still recovers, because the peer then
+        # retries the handshake.
+        if self._charge(target, len(datagram), now):
             self._context.send(datagram, target, now)
 
     def _charge(self, address: AnyAddress, size: int, now: float) -> bool:
-        """Count a PING or PONG against the anti-amplification limit, and return whether it may be sent.
+        """Return whether the anti-amplification limit allows a PING or PONG, and count its bytes if so.
 
-        The limit blocks these frames only on an active path that is not validated yet. On other paths they are
-        always allowed, because NAT hole punching depends on them.
+        The limit applies only if `address` is the active path and has not been validated yet. PINGs and PONGs to
+        other addresses are always allowed, because NAT hole punching depends on them.
         """
         if self._unvalidated is not None and self._unvalidated.address == address:
             return self._unvalidated.try_charge(size, now)
@@ -272,7 +297,7 @@ class Paths:
             self._probe(now, source)
 
     def _revalidate(self, path: Path, size: int, now: float) -> None:
-        """Send another PING on the unvalidated active path, in case the one after the handshake was lost."""
+        """Try again to validate the active path, because the PING sent after the handshake may have been lost."""
         path.received += size
         if now - self._pinged_at >= REVALIDATE_S and path.try_charge(0, now):
             self._probe(now)
@@ -285,9 +310,9 @@ class Paths:
         datagram = channel.seal(frames.pong(token, None if isinstance(source, RelayedAddress) else source))
         if self._charge(source, len(datagram), now):
             self._context.send(datagram, source, now)
-        # Send a PING in return. The peer may have pinged because this member's public address changed, and its
-        # PONG would then report the new address. The minimum interval grows with the round-trip time. Otherwise,
-        # two peers on a slow path would ping each other forever.
+        # Ping the peer back. Its PING can mean that this member's public address has changed, and a PONG from the
+        # peer would report the new address. The minimum interval grows with the round-trip time, so that two peers
+        # on a slow path do not ping each other back forever.
         interval_s = max(PING_BACK_S, 2 * (self.round_trip_s or 0.0))
         if source == self.active and now - self._pinged_at >= interval_s:
             self.ping(now)
@@ -297,9 +322,9 @@ class Paths:
         return token in self._pings
 
     def on_pong(self, frame: frames.Pong, source: AnyAddress, now: float) -> float | None:
-        """Mark the path that a PONG arrived on as validated.
+        """Handle a PONG. If it answers a recent PING to `source`, mark that path as validated.
 
-        Return the measured round-trip time if that path is the active one, or else None.
+        Return the measured round-trip time if the PONG validated the active path. Otherwise, return None.
         """
         sent_at, address = self._pings.pop(frame.token, (0.0, None))
         if address is None:
@@ -325,7 +350,10 @@ class Paths:
         return None
 
     def on_addresses(self, claimed: tuple[Address, ...], now: float) -> None:
-        """Store the addresses that the peer advertises, and probe them if any is new or no direct path exists."""
+        """Store the addresses that the peer advertises.
+
+        Start a path search if one of the addresses is new, or if the peer is not currently reached directly.
+        """
         is_new = not set(claimed) <= {*self.addresses.claimed, *self.addresses.known}
         self.addresses.claimed = claimed
         if is_new or not self.is_direct:
@@ -345,10 +373,13 @@ class Paths:
     def on_handshake(
         self, source: AnyAddress, now: float, *, size: int, is_new_process: bool, is_proved: bool
     ) -> None:
-        """Record a completed handshake whose last datagram, of `size` bytes, came from `source`.
+        """Update the paths after a handshake has completed.
 
-        A handshake does not replace a direct path that still works. It validates `source` only if the preceding
-        handshake datagram was sent there (`is_proved`). Otherwise, the anti-amplification limit applies.
+        The handshake's last datagram had `size` bytes and came from `source`. That path does not replace a direct
+        path that still works.
+
+        `is_proved` means that the peer is known to receive datagrams at `source`, so the path is validated.
+        Otherwise, the anti-amplification limit applies to the path.
         """
         path = self._touch(source)
         path.received += size
@@ -396,8 +427,10 @@ class Paths:
     def _is_silent(self, now: float) -> bool:
         """Return whether the active path appears to be broken.
 
-        That is the case if, for `path_silence_s`, nothing has arrived on it, or the peer has been using other
-        paths and no PONG has confirmed this one.
+        The path appears broken once either of these conditions has lasted for `path_silence_s`:
+
+        - Nothing has arrived on the active path.
+        - The peer has been sending over other paths, and no PONG has arrived on the active path.
         """
         since = min(self._active_received_at, self._doubted_since)
         return now - since >= self._context.timings.path_silence_s
@@ -465,8 +498,8 @@ class Paths:
 def _is_better(path: Path, active: Path) -> bool:
     """Return whether `path` is enough of an improvement to replace the `active` path.
 
-    A direct path beats a relayed one. Between paths of the same kind, `path` must have clearly less than half the
-    round-trip time.
+    A direct path beats a relayed one. If both paths are of the same kind, the round-trip time of `path` must be
+    less than half that of `active`, by a margin of 5 ms.
     """
     if path.is_relayed != active.is_relayed:
         return active.is_relayed

@@ -35,7 +35,8 @@ The limit is needed because each report makes all other peers probe the reported
 """
 INFINITE = float("inf")
 
-# Looking up an enum member through its class is slow in Python 3.11, and these are needed for every datagram.
+# These roles are compared for every datagram. They have aliases because `PeerRole.MEMBER` is a slow lookup in
+# Python 3.11.
 _MEMBER, _JOINER = PeerRole.MEMBER, PeerRole.JOINER
 _ONCE_PER_DATAGRAM = (frames.Ping, frames.Relay)
 _BATCH_FRAMES = frozenset({frames.Open, frames.Chunk, frames.Ack})
@@ -60,13 +61,13 @@ class Peer:
         self.asked_at = INFINITE
         """When the peer last asked to join. A joiner that stops asking is dropped."""
         self.invites: set[bytes] = set()
-        """The IDs of the invites for which the peer, a joiner, has proved that it knows the secret."""
+        """If the peer is a joiner, the IDs of the invites whose secrets it has proved that it knows."""
         self.last_received_at: float | None = None
         self.deadline = INFINITE
         """The time at which `tick` must next be called.
 
-        Only `_wake_at` and `_reset_deadline` may assign it, because they also invalidate the cached
-        `NetContext.deadline`.
+        Change this field only through `_wake_at` or `_reset_deadline`. Those methods also invalidate
+        `NetContext.deadline`, which caches the earliest deadline of all peers.
         """
         self.round_trip = RoundTripTime()
         self.recent_round_trips_s: deque[float] = deque(maxlen=RECENT_ROUND_TRIPS)
@@ -116,7 +117,7 @@ class Peer:
 
     @property
     def _exchanges_messages(self) -> bool:
-        """Whether this peer's messages travel in MESSAGE frames, as a member's do, rather than in JOIN frames."""
+        """Whether messages to and from this peer use MESSAGE frames. If not, they use JOIN frames."""
         return self.role in (PeerRole.MEMBER, PeerRole.DEPARTED) and not self.is_foreign
 
     # Sending.
@@ -141,9 +142,10 @@ class Peer:
         return True
 
     def _expect_reply(self, now: float) -> None:
-        """Schedule a PING, and later a new handshake, in case the peer does not reply.
+        """Start the timers that run while this member waits for a reply.
 
-        Nothing is scheduled if the peer is a joiner, because joiners reconnect by themselves.
+        If no reply arrives, the timers trigger a PING and later a new handshake. They are not started for a
+        joiner, because a joiner reconnects by itself.
         """
         if self._unanswered_since == INFINITE and self.role is not _JOINER:
             self._unanswered_since = now
@@ -217,10 +219,10 @@ class Peer:
         self._wake_at(self.sender.deadline)
 
     def advertise_addresses(self, now: float) -> None:
-        """Send the peer the addresses at which this member may be reachable.
+        """Send this member's addresses to the peer.
 
-        Unless a direct path is working, also probe the peer's addresses, because NAT hole punching needs both
-        sides to send.
+        If no direct path is working, also send PINGs to the peer's addresses. NAT hole punching succeeds only if
+        both sides send.
         """
         if self.is_foreign or self.role is PeerRole.FORMER:
             return
@@ -282,7 +284,10 @@ class Peer:
             self._on_frame(frame, source, now)
 
     def _drop_repeated_requests(self, found: list[frames.Frame]) -> list[frames.Frame]:
-        """Keep only the first PING and RELAY frame of a datagram, so that it cannot trigger a flood."""
+        """Remove all but the first PING frame and the first RELAY frame from a datagram's frames.
+
+        Each such frame makes this member send a datagram, so one datagram full of them could trigger a flood.
+        """
         kept: list[frames.Frame] = []
         seen: set[type] = set()
         for frame in found:
@@ -398,7 +403,10 @@ class Peer:
             self.sender.round_trip.sample(round_trip_s)
 
     def _record_observed(self, address: Address | None, now: float) -> None:
-        """Record this member's address as the peer claims to have observed it, to discover the public address."""
+        """Record the address from which the peer claims to receive this member's datagrams.
+
+        These reports are how a member behind a NAT discovers its public address.
+        """
         context = self.context
         if address is None or self.role not in (PeerRole.MEMBER, PeerRole.CONTACT):
             return
@@ -423,16 +431,24 @@ class Peer:
     # Handshakes.
 
     def detect_rollback(self, payload: InitiationPayload | ResponsePayload) -> bool:
-        """Return whether a handshake shows that the peer's storage was rolled back or copied, and record it."""
+        """Return whether a handshake shows that the peer runs from a copy or an old backup of its storage.
+
+        If so, and if the peer is a member, add the peer to `NetContext.rolled_back`.
+        """
         if not self.replay_filter.is_rolled_back(payload.run, payload.previous_incarnation):
             return False
-        if self.role is PeerRole.MEMBER:  # Skip joiners, whose unlimited keys could fill the set.
+        # Joiners are left out. A joiner can generate any number of IDs, so the set could grow without bound.
+        if self.role is PeerRole.MEMBER:
             self.context.rolled_back.add(self.member)
         self.context.counters["handshake: storage rolled back or copied"] += 1
         return True
 
     def _accept_response(self, payload: ResponsePayload, source: AnyAddress, now: float) -> bool:
-        """Apply an authentic RESPONSE, or return False if it comes from an outdated process of the peer."""
+        """Record what an authentic RESPONSE reports, and return True.
+
+        Return False instead if the peer has restarted since it sent the RESPONSE, or if it runs from a copy or an
+        old backup of its storage.
+        """
         if payload.incarnation < self.replay_filter.incarnation or self.detect_rollback(payload):
             return False
         self._record_incarnation(payload.run)
@@ -441,7 +457,10 @@ class Peer:
         return True
 
     def _accept_claims(self, claims: InitiationPayload) -> None:
-        """Accept the peer's self-description from the handshake, once it has proved that it has the keys."""
+        """Record the details that the peer sent in its INITIATION, such as its name and addresses.
+
+        Call this only after the peer has proved that it has the keys of the new channel.
+        """
         self.invites.add(claims.invite_id)
         self._record_incarnation(claims.run, claims.attempt)
         self.name = claims.name
@@ -464,14 +483,17 @@ class Peer:
     def adopt(self, channel: Channel, source: AnyAddress, now: float, size: int, is_proved: bool) -> None:
         """Start using the channel of a completed handshake.
 
-        The last datagram of the handshake had `size` bytes and came from `source`. `is_proved` is true if the
-        preceding one was sent to that address, which validates it.
+        The last datagram of the handshake had `size` bytes and came from `source`. `is_proved` is true if that
+        datagram answered one that was sent to `source`. The peer is then known to receive datagrams at that
+        address.
         """
         is_new_process = self.channels.adopt(channel, now)
         has_generation = self.role in (PeerRole.MEMBER, PeerRole.FORMER)
         self.is_foreign = has_generation and channel.generation != self.context.generation
         if self.is_foreign:
-            self._queue.clear()  # They were meant for a member on this branch of the cluster's history.
+            # The peer turns out to be on another branch of the cluster's history, where the queued messages do not
+            # apply.
+            self._queue.clear()
         if self.is_foreign or is_new_process:
             self._reset_transfers()
         self.paths.on_handshake(source, now, size=size, is_new_process=is_new_process, is_proved=is_proved)
@@ -479,7 +501,8 @@ class Peer:
         self._unanswered_since = self._probe_at = INFINITE
         self.initiator.cancel()
         self._keepalive_at = self._next_keepalive(now)
-        # This PING confirms the handshake to the responder, so it must use the new channel and be retried quickly.
+        # The responder cannot use the new channel until a datagram arrives on it. Send a PING on that channel, and
+        # retry quickly in case the PING is lost.
         self._probe_every_s = self.context.timings.handshake_retry_s * 2
         self.ping(now, channel=channel)
         if is_new_process and self.role is PeerRole.MEMBER:
@@ -491,10 +514,10 @@ class Peer:
     # Membership changes.
 
     def leave_generation(self) -> None:
-        """Drop all channels and queued messages, because this member has changed its generation.
+        """Drop all channels and queued messages, because this member has moved to another generation.
 
-        A generation is one branch of the cluster's history, and a channel is tied to the generation of its
-        handshake.
+        A generation is one branch of the cluster's history. A channel is valid only in the generation in which its
+        handshake took place.
         """
         self.close()
         self.is_foreign = False
@@ -547,14 +570,17 @@ class Peer:
 
     @property
     def idle_at(self) -> float:
-        """When the peer times out unless it asks to join again, or infinity if the peer is not a joiner."""
+        """When this joiner will be dropped if it sends no further join request.
+
+        The value is infinity if the peer is not a joiner.
+        """
         return self.asked_at + self.context.timings.guest_idle_s if self.role is PeerRole.JOINER else INFINITE
 
     def _handshake_due(self) -> float:
-        """Return when to start a new handshake, because the peer is unresponsive or the keys are due to change.
+        """Return when the next handshake is due.
 
-        Return infinity if the peer is a joiner or a removed member, because those start their handshakes
-        themselves.
+        A handshake is due when the peer has stopped responding, or when it is time to replace the keys. Return
+        infinity for a joiner or a removed member, since such a peer must start its own handshakes.
         """
         if self.role in (PeerRole.JOINER, PeerRole.DEPARTED) or self.initiator.is_running:
             return INFINITE

@@ -14,7 +14,7 @@ log = logging.getLogger("failover")
 
 LOG_INTERVAL_S = 60.0
 PEERS_MAX = 64
-"""The most peers about which a warning is logged per minute.
+"""In any one minute, warnings are logged for at most this many different peers.
 
 A per-peer limit is not enough, because a joiner can generate any number of identities.
 """
@@ -31,7 +31,7 @@ class RateLimitedLog:
         """For each peer, when its next warning may be logged, and how many were suppressed since the last one."""
 
     def warn(self, peer: MemberId, now: float, what: str) -> None:
-        """Warn that `peer` sent unreadable data, unless a warning about it was logged within the last minute."""
+        """Log a warning that `peer` sent unreadable data. Each peer causes at most one warning per minute."""
         due_at, left_out = self._peers.pop(peer, (now, 0))
         if now < due_at:
             self._peers[peer] = due_at, left_out + 1
@@ -42,7 +42,7 @@ class RateLimitedLog:
                 return
         self._peers[peer] = now + LOG_INTERVAL_S, 0
         since = f" ({left_out} similar warnings suppressed)" if left_out else ""
-        # `what` may contain text from the peer, so truncate it and restrict it to printable ASCII.
+        # The description can contain untrusted text from the peer, so truncate it and allow only printable ASCII.
         shown = what.encode("ascii", "backslashreplace").decode()[:TEXT_SIZE_MAX]
         shown = "".join(letter if letter.isprintable() else "?" for letter in shown)
         log.warning("dropped unreadable data from member %s: %s%s", short(peer), shown, since)

@@ -19,7 +19,7 @@ from failover.net.transfers.congestion import RoundTripTime
 RELAYS_MAX = 2
 """The most relays that are tried at a time to reach one peer."""
 REFUSED_S = 2.0
-"""A relay that could not reach a peer is not used for that peer again for this long."""
+"""How many seconds to wait before retrying a relay that reported that it cannot reach a peer."""
 REFUSALS_MAX = 256
 BYTES_PER_S, BURST_BYTES = 512 * 1024.0, 256 * 1024.0
 """The rate limit on the traffic that this member forwards for one sender."""
@@ -35,7 +35,10 @@ class Hop(Protocol):
 
     @property
     def is_direct(self) -> bool:
-        """Whether this member is reached directly. Only direct connections can carry relayed datagrams."""
+        """Whether the connection to the member is direct, that is, does not go through a relay.
+
+        Datagrams can be relayed only over direct connections.
+        """
 
     @property
     def is_connected(self) -> bool:
@@ -53,7 +56,7 @@ class Relayer:
         self._on_relayed = on_relayed
         self._members: dict[bytes, Hop] = {}
         self._refused: dict[RelayedAddress, float] = {}
-        """The time until which each route is avoided, because its relay could not reach the target."""
+        """Maps each route whose relay could not reach the target to the time when it may be tried again."""
         self._buckets: dict[MemberId, TokenBucket] = {}
         self.passed_on = 0
         """The number of datagrams forwarded for other members."""
@@ -89,7 +92,7 @@ class Relayer:
         relay.emit(frames.relay(frames.PASS_ON, route.member, datagram), now, is_critical=True, is_relaying=True)
 
     def on_refused(self, relay: MemberId, frame: frames.RelayRefused, now: float) -> None:
-        """Avoid a route for a while, because its relay cannot reach the target either."""
+        """Handle a relay's report that it cannot reach a member, by avoiding that route for `REFUSED_S`."""
         self._refused = {route: until for route, until in self._refused.items() if until > now}
         if len(self._refused) < REFUSALS_MAX:
             self._refused[RelayedAddress(relay, frame.member)] = now + REFUSED_S
@@ -111,7 +114,8 @@ class Relayer:
         bucket = self._buckets.get(sender.member)
         if bucket is None:
             bucket = self._buckets[sender.member] = TokenBucket(BYTES_PER_S, BURST_BYTES, now)
-        if not bucket.take(now, len(frame.datagram) + OVERHEAD_SIZE):  # Charged even if forwarding fails.
+        # The datagram counts toward the sender's rate limit even if it cannot be forwarded.
+        if not bucket.take(now, len(frame.datagram) + OVERHEAD_SIZE):
             self._counters["relay: over the rate"] += 1
             return
         target = self._members.get(frame.member)
