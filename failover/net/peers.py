@@ -48,7 +48,10 @@ _SIZES = {
     TYPE_EXIT_NOTICE: EXIT_NOTICE_SIZE,
 }
 EXIT_NOTICES_MAX = 256
-"""How many unverified exit notices (datagrams that report a member's crash) may be queued for the main loop."""
+"""The maximum number of exit notices that are queued until the main loop verifies them.
+
+An exit notice is a datagram that reports that a member's process has died.
+"""
 
 
 def _memory_sink(member: MemberId, header: object, size: int) -> MemorySink:
@@ -129,16 +132,18 @@ class Peers:
         A member is added to this list before any message from its new process is added to `inbox`.
         """
         self.exit_notices: list[bytes] = []
-        """The secret from each received exit notice, a datagram that claims that a member's process has died.
+        """The secrets that arrived in exit notices.
 
-        The notices may come from any source. Only the Raft core can verify them.
+        An exit notice is a datagram that claims that a member's process has died, and its secret is the proof. The
+        notices are not verified yet and could be forged. Only the Raft core can check the secrets.
         """
 
     @property
     def has_pending_input(self) -> bool:
-        """Whether any received message, snapshot, crash report or snapshot result is waiting for the main loop.
+        """Whether the main loop has any input to collect from this object.
 
-        Entries in `restarted` do not count.
+        Input means received messages, received snapshots, exit notices and the results of outgoing snapshot
+        transfers. Entries in `restarted` do not count.
         """
         return bool(
             self.inbox or self.join_inbox or self.exit_notices or self.snapshot_inbox or self.snapshots_done
@@ -159,7 +164,7 @@ class Peers:
 
     @property
     def copy_detector(self) -> CopyDetector:
-        """The object that tracks members' process starts in order to detect copied or restored storage files."""
+        """Detects members that run from a copy or an old backup of their storage."""
         return self._context.copy_detector
 
     # Membership and keys.
@@ -170,12 +175,15 @@ class Peers:
         departed: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
         former: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
     ) -> None:
-        """Set the peers that may connect, with their known addresses, and disconnect those no longer listed.
+        """Set the peers that may connect, and disconnect all others.
+
+        Each argument maps a peer's ID to its known addresses.
 
         Args:
             members: The current members.
-            departed: Removed members that still get replies. They may send messages, but no other data.
-            former: Members from before a forced recovery. They may send JOIN frames, but no other data.
+            departed: Members that have been removed. They may still send messages and get replies, but may send
+                nothing else.
+            former: Members that were left out of a forced recovery. They may send only JOIN frames.
         """
         self._responder.record_members(members)
         roles = dict.fromkeys(former, PeerRole.FORMER) | dict.fromkeys(departed, PeerRole.DEPARTED)
@@ -209,7 +217,10 @@ class Peers:
 
     @property
     def generation(self) -> Generation:
-        """This member's generation (its branch of the cluster's history), or all zeros while it is joining."""
+        """The generation (branch of the cluster's history) that this member is on.
+
+        The value is all zeros while the member is still joining.
+        """
         return self._context.generation
 
     def address_of(self, member: MemberId) -> Address | None:
@@ -220,7 +231,10 @@ class Peers:
 
     @property
     def of_other_generations(self) -> tuple[MemberId, ...]:
-        """The connected members, current or former, that are on another branch (generation) of the history."""
+        """The connected peers that are on a different branch of the cluster's history than this member.
+
+        The result can include both current and former members.
+        """
         return tuple(peer.member for peer in self._members.values() if peer.is_foreign and peer.is_connected)
 
     def set_secrets(self, secrets: Sequence[Secrets]) -> None:
@@ -235,10 +249,10 @@ class Peers:
         return self._context.secrets
 
     def set_invites(self, invites: Mapping[bytes, bytes]) -> None:
-        """Set the open invites, as a map from 16-byte ID to 32-byte secret.
+        """Set the open invites, as a mapping from each 16-byte invite ID to its 32-byte secret.
 
-        Removing an invite does not disconnect a joiner that used it, so that joiner can still receive the reply to
-        its join request.
+        A joiner stays connected when its invite is removed, so that it can still receive the reply to its join
+        request.
         """
         self._responder.invites = dict(invites)
 
@@ -308,9 +322,9 @@ class Peers:
     # Sending.
 
     def connect(self, member: MemberId, now: float, *, is_wanted: bool = True) -> None:
-        """Start a handshake with a member, unless a channel to it already exists.
+        """Start a handshake with a member, unless a channel to that member already exists.
 
-        Pass `is_wanted=False` if there is nothing to send yet, which allows longer delays between retries.
+        Pass `is_wanted=False` if there is nothing to send yet. The handshake is then retried less often.
         """
         peer = self._members.get(member)
         if peer is not None and peer.channels.sending is None:
@@ -342,7 +356,11 @@ class Peers:
         peer.send_encoded(encoded, now)
 
     def send_snapshot(self, member: MemberId, header: object, source: SnapshotSource, now: float) -> None:
-        """Start sending a snapshot, announced by the message `header`. The outcome appears in `snapshots_done`."""
+        """Start sending a snapshot to a member.
+
+        `header` is a message that describes the snapshot to the receiver. When the transfer ends, its result is
+        added to `snapshots_done`.
+        """
         encoded = self._context.codec.encode(header)
         if len(encoded) > HEADER_SIZE_MAX or source.size > SNAPSHOT_SIZE_MAX:
             raise ValueError(
@@ -375,11 +393,13 @@ class Peers:
     def connect_as_joiner(
         self, contact: MemberId, addresses: tuple[Address, ...], invite: tuple[bytes, bytes] | None, now: float
     ) -> None:
-        """Connect, as a joiner, to the member `contact` that the ticket names.
+        """Connect as a joiner to `contact`, one of the members listed in the ticket.
 
-        `invite` is the invite's ID and secret. It is None for a member that rejoins after a forced recovery, which
-        needs no invite. The handshake also needs the ticket's `entry_key`, which it takes from the single
-        `Secrets` value that a joiner has.
+        `invite` is the invite's ID and secret. Pass None when rejoining after a forced recovery, which needs no
+        invite.
+
+        The handshake also needs the ticket's `entry_key`. That key is read from `secrets`, which for a joiner
+        holds only one version.
         """
         peer = self._contacts.get(contact)
         if peer is None:
@@ -454,7 +474,7 @@ class Peers:
     def holds_invite(self, joiner: MemberId, invite: bytes) -> bool:
         """Return whether a joiner has proved that it knows the secret of this invite.
 
-        This returns True for a former member that is rejoining, which needs no invite.
+        A former member needs no invite to rejoin, so the result is always True for such a peer.
         """
         peer = self._responder.joiners.get(joiner)
         return peer is None or invite in peer.invites

@@ -1,18 +1,25 @@
-"""The responding side of handshakes. Cheap checks come first, so that an attacker cannot cause costly work.
+"""The responding side of handshakes.
 
-An INITIATION must pass these checks, in this order:
+An INITIATION must pass the following checks in order. The cheap checks come first, so that an attacker cannot
+easily cause expensive work.
 
-1. Its size and version are correct (checked by `Peers`), and it is not a duplicate.
-2. Its mac1 is valid. An outsider's datagram is dropped here, within microseconds and without a reply.
-3. Under load, its mac2 is valid. Otherwise, the only reply is a COOKIE.
-4. The per-source and total rate limits allow it.
-5. Its Noise message is authentic.
-6. Its sender is a member or names an open invite.
-7. Its incarnation and attempt numbers are new.
+1. The size and version are correct (`Peers` checks these), and the datagram is not a duplicate.
+2. The first MAC (mac1) is valid, which requires a key that only members and ticket holders have. A datagram from
+   an outsider is dropped here, within microseconds and without a reply.
+3. If this member is under load, the second MAC (mac2) is valid too, which proves the sender's address. If mac2 is
+   invalid, the sender gets only a COOKIE, with which it can compute mac2 and try again.
+4. Neither the per-source rate limit nor the total rate limit is exceeded.
+5. The Noise handshake message is authentic.
+6. The sender is a member, or names an open invite.
+7. The datagram is not a replay. It carries a number that increases whenever the sender restarts (its
+   *incarnation*) and an attempt number, and this pair must be new.
 
-The responder then creates a provisional channel and sends a RESPONSE. The active path, the sending channel, the
-membership and the peer's details stay unchanged. If the initiator's storage is a copy or an old backup, the
-RESPONSE reports that instead, and no channel is created.
+The responder then sends a RESPONSE and creates a channel, which is *provisional* until the initiator uses it.
+Until then, nothing else changes: the active path, the sending channel, the membership and the peer's details all
+stay as they were.
+
+If the initiator runs from a copy or an old backup of its storage, the RESPONSE reports that problem, and no
+channel is created.
 """
 
 from __future__ import annotations
@@ -63,12 +70,15 @@ class HandshakeResponder:
         self._admitted: set[MemberId] = set()
         """The joiners that have been admitted as members.
 
-        Each keeps its joiner connection so that it can receive the reply to its join request, but that connection
-        may be evicted to make room for another joiner.
+        An admitted joiner keeps its entry in `joiners`, so that it can still receive the reply to its join
+        request. That entry can be evicted when another joiner needs the room.
         """
         self.invites: dict[bytes, bytes] = {}
         self._keys: list[tuple[Secrets, blake2s]] = []
-        """Each version of the cluster's secrets, with a keyed BLAKE2s object that verifies handshake MACs."""
+        """One pair for each version of the cluster's secrets: the secrets, and a hash object keyed with them.
+
+        The hash object is used to verify the first MAC (mac1) of handshake initiations.
+        """
         self._seen: dict[bytes, None] = {}
         self._load = LoadDetector()
         self._limits = HandshakeLimits()
@@ -76,7 +86,7 @@ class HandshakeResponder:
         self.set_secrets()
 
     def set_secrets(self) -> None:
-        """Recompute the keys that verify handshake MACs, after the cluster's secrets have changed."""
+        """Recompute the keys that verify handshake MACs. Call this whenever the cluster's secrets change."""
         context = self._context
         self._keys = [
             (each, blake2s(key=handshake.mac1_key(context.member, each.entry_key), digest_size=16))
@@ -84,15 +94,19 @@ class HandshakeResponder:
         ]
 
     def initiation_received(self, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """Handle an INITIATION whose size and version have been checked. If it is dropped, count it by reason."""
+        """Handle an INITIATION. The caller must have checked its size and version.
+
+        If the INITIATION is dropped, the counter for the reason is incremented.
+        """
         reason = self._check_and_respond(datagram, source, now)
         if reason is not None:
             self._context.counters[f"initiation: {reason}"] += 1
 
     def _check_and_respond(self, datagram: bytes, source: AnyAddress, now: float) -> str | None:
-        """Reply to a handshake initiation and return None, or return the reason why it was dropped.
+        """Check a handshake initiation, and respond if it passes.
 
-        The first two checks are the cheapest, and reject replayed datagrams and those from outside the cluster.
+        Return the reason why the initiation was dropped, or None if it was accepted. Replays and datagrams from
+        outside the cluster are rejected first, because those two checks are the cheapest.
         """
         mac1 = datagram[handshake.MAC1_OFFSET : handshake.MAC2_OFFSET]
         if mac1 in self._seen:
@@ -116,9 +130,9 @@ class HandshakeResponder:
         return self._read(datagram, secrets, source, now, is_at_its_address=is_at_its_address)
 
     def _secrets_of(self, digest: bytes, mac1: bytes) -> Secrets | None:
-        """Return the version of the cluster's secrets under which the MAC `mac1` is valid, or None.
+        """Return the version of the cluster's secrets that `mac1` was computed with, or None if none matches.
 
-        Copying an already keyed hash object takes half as long as keying a new one.
+        The hash objects are keyed in advance and copied here, which is twice as fast as keying new ones.
         """
         for secrets, keyed in self._keys:
             mac = keyed.copy()
@@ -146,12 +160,13 @@ class HandshakeResponder:
         context.send(answer, source, now)
 
     def _is_member_network(self, source: AnyAddress) -> bool:
-        """Return whether `source` is on a known member's network, where a restarted member usually reappears.
+        """Return whether `source` is on the same network as a known member.
 
-        Such sources are exempt from the shared rate limit, so that a flood cannot keep members from reconnecting.
+        A member that restarts usually reconnects from the same network as before. Such sources may exceed the
+        shared rate limit, so that a flood from elsewhere cannot keep members from reconnecting.
         """
         if isinstance(source, RelayedAddress):
-            return True  # the relay is a member, and has its own per-source limit
+            return True  # Only members act as relays, and the per-source rate limit still applies.
         network = network_of(source)
         return any(
             network_of(address) == network
@@ -191,9 +206,9 @@ class HandshakeResponder:
     def _check_incarnation(
         self, peer: Peer, initiation: _Initiation, now: float, *, is_at_its_address: bool
     ) -> str | None:
-        """Reject a replayed initiation or one from copied storage, and respond to any other.
+        """Respond to an initiation, unless it is a replay or its sender runs from copied storage.
 
-        Return the reason for the rejection, or None.
+        Return the reason why the initiation was rejected, or None if it was accepted.
         """
         claims, replay_filter = initiation.claims, peer.replay_filter
         if replay_filter.needs_copy_warning(claims.run, claims.previous_incarnation, claims.attempt):
@@ -212,7 +227,11 @@ class HandshakeResponder:
     def _admit(
         self, static: MemberId, payload: handshake.InitiationPayload, source: AnyAddress, now: float
     ) -> tuple[Peer, bytes] | str:
-        """Return the initiator's `Peer` and the handshake's pre-shared key, or the reason for rejecting it."""
+        """Check that the initiator is a member or names an open invite.
+
+        If so, return its `Peer` and the pre-shared key for the handshake. Otherwise, return the reason for
+        rejecting the initiator.
+        """
         if payload.invite_id == handshake.NO_INVITE:
             peer = self._members.get(static)
             if peer is None:
@@ -237,10 +256,10 @@ class HandshakeResponder:
         self._admitted = {joiner for joiner in self.joiners if joiner in self._admitted or joiner in members}
 
     def _make_room(self) -> bool:
-        """Return whether there is room for another joiner.
+        """Make room for another joiner if necessary, and return whether there is room.
 
-        If the table is full, this tries to evict a joiner that has become a member or has not completed its
-        handshake.
+        When `joiners` is full, one entry is evicted if possible. A joiner can be evicted if it has already become
+        a member, or if it has not completed its handshake.
         """
         if len(self.joiners) < JOINERS_MAX:
             return True
@@ -254,7 +273,10 @@ class HandshakeResponder:
         return True
 
     def _respond(self, peer: Peer, initiation: _Initiation, now: float) -> None:
-        """Send a RESPONSE, and create a channel that stays provisional until the initiator sends valid DATA."""
+        """Send a RESPONSE, and create the new channel.
+
+        The channel stays unconfirmed until the initiator sends a valid DATA datagram on it.
+        """
         context = self._context
         local_index = context.new_index()
         keys = self._send_response(peer, initiation, local_index, NO_INCARNATION, now)
@@ -277,17 +299,20 @@ class HandshakeResponder:
         peer.add_provisional(channel)
 
     def _send_copy_warning(self, peer: Peer, initiation: _Initiation, now: float) -> None:
-        """Reject an initiator whose storage is a copy or a backup.
+        """Reject an initiator that runs from a copy or an old backup of its storage.
 
-        As proof, the RESPONSE carries the authenticated record of a process start that the initiator's storage
-        does not know.
+        The RESPONSE carries proof: an authenticated record that the initiator issued when it was started on an
+        earlier occasion. The initiator's storage has no trace of that start, so the storage must be out of date.
         """
         self._send_response(peer, initiation, self._context.new_index(), peer.replay_filter.run, now)
 
     def _send_response(
         self, peer: Peer, initiation: _Initiation, local_index: int, met: SealedIncarnation, now: float
     ) -> noise.TransportKeys:
-        """Send a RESPONSE, which is the same size as the INITIATION, and return the transport keys."""
+        """Send a RESPONSE, and return the encryption keys for the new channel.
+
+        A RESPONSE has the same size as an INITIATION.
+        """
         context, source = self._context, initiation.source
         payload = handshake.ResponsePayload(
             incarnation=context.incarnation,
@@ -311,7 +336,10 @@ class HandshakeResponder:
         return keys
 
     def tick(self, now: float) -> None:
-        """Run the timers of all joiners, and drop those that have no channel or have stopped asking to join."""
+        """Run the timers of all joiners.
+
+        A joiner is dropped if it has no channel left, or if it has stopped sending join requests.
+        """
         for key, joiner in list(self.joiners.items()):
             joiner.tick(now)
             if joiner.channels.is_empty or now >= joiner.idle_at:

@@ -14,10 +14,13 @@ class NetTimings:
     handshake_retry_max_s: float = 5.0
     """The longest delay between handshake retries while there is something to send to the peer."""
     handshake_retry_idle_s: float = 30.0
-    """The longest delay between handshake retries after `wanted_s` with nothing to send to the peer."""
+    """The longest delay between handshake retries while the connection is idle.
+
+    The connection is idle once there has been nothing to send to the peer for `wanted_s`.
+    """
     wanted_s: float = 60.0
     probe_s: float = 1.0
-    """A PING is sent if outgoing traffic gets no reply for this long."""
+    """How long to wait for a reply from a peer before sending it a PING."""
     silence_s: float = 2.0
     """A new handshake starts if the peer does not reply for this long, because it may have restarted."""
     keepalive_s: float = 15.0
@@ -38,7 +41,8 @@ class NetTimings:
     prefer_apart_s: float = 5.0
     """Two handshakes that complete within this time of each other count as simultaneous.
 
-    Both sides then choose between the two channels by comparing public keys, rather than by taking the newer one.
+    Normally, both sides send on the channel from the newer handshake. After simultaneous handshakes, they choose
+    the channel by comparing their public keys instead.
     """
     path_silence_s: float = 1.0
-    """How long the active path must be silent before another validated path replaces it."""
+    """If nothing arrives on the path in use for this long, another validated path may replace it."""

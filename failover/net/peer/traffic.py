@@ -28,12 +28,12 @@ class Traffic:
     """The bytes sent. A datagram that is duplicated over two paths counts once."""
     datagrams_in: int = 0
     bytes_in: int = 0
-    """The bytes received in authenticated datagrams.
+    """The number of bytes received in authenticated datagrams, excluding duplicates.
 
-    Duplicates are excluded, and appear in the drop counter `data: replayed or too old` instead.
+    Duplicate datagrams are counted separately, by the drop counter `data: replayed or too old`.
     """
     handshakes: int = 0
-    """The number of completed handshakes, initiated by either side."""
+    """The number of completed handshakes, whether this member or the peer started them."""
 
     def add(self, channel: Channel) -> None:
         """Add a channel's counters to the totals."""
@@ -44,11 +44,11 @@ class Traffic:
 
 
 def loss(channels: Iterable[Channel]) -> float | None:
-    """Return the fraction of the peer's last thousand or so datagrams that were lost.
+    """Return the fraction of the peer's recent datagrams that were lost, or None without enough data.
 
-    Return None if there are too few samples. The measurement needs no extra traffic. A channel's counter increases
-    by one per datagram, so each gap in the replay window is a datagram that the peer sent and this member never
-    received.
+    The result covers roughly the last thousand datagrams, and needs no extra traffic. The peer numbers its
+    datagrams consecutively, and each channel records which numbers have arrived in order to detect replays. Each
+    missing number is a lost datagram.
     """
     seen = expected = 0
     for channel in channels:

@@ -24,7 +24,10 @@ It lets an application catch up after a brief stall, but is small enough that a 
 routers.
 """
 BURST_SIZE_MIN = 4_096
-"""The smallest burst allowance, in bytes, so that a few full datagrams fit however low the rate is."""
+"""The minimum capacity of a token bucket, in bytes.
+
+Even at a very low rate, a bucket must be able to hold enough tokens for a few full-size datagrams.
+"""
 
 Received = Callable[[MemberId, Unreliable], None]
 
