@@ -1,9 +1,10 @@
-"""Opens a member: creates or joins a cluster, resumes from storage, or rejoins after a history fork.
+"""Opens a member: creates a cluster, joins one, resumes from storage, or rejoins.
 
-Bootstrap runs before the Raft core and the main loop exist. It turns the arguments of `open_member` and the
-contents of the storage into a `StartupState`, which holds an identity, the cluster's secrets and the addresses of
-the other members. The storage decides which path is taken, so a program can pass the same arguments on every
-start:
+Bootstrap runs before the Raft core and the main loop exist. Its inputs are the arguments of `open_member` and the
+contents of the storage. Its result is a `StartupState`, which holds the member's identity, the cluster's secrets
+and the addresses of the other members.
+
+The storage takes precedence over the arguments, so a program can pass the same arguments on every start:
 
     storage has     arguments    what happens                                          module
     a cluster       any          resume, without waiting for the network               startup
@@ -14,18 +15,21 @@ start:
     no cluster      group        create a cluster together, or obtain a ticket         group_contact
     no cluster      none         raise `StorageMissing`                                startup
 
-The storage has a cluster once it holds the metadata record `NOTE_CLUSTER`. Creating and joining both write the
-identity first and that record afterward. An attempt that crashes in between can therefore be repeated with the
-same member id, and the host admits an id only once. A `Group` is the exception: an interrupted attempt needs a new
-storage.
+A *generation* is one branch of the cluster's history. A *rejoin plan* records that this member is to move to
+another generation.
+
+The storage has a cluster once it holds the metadata record `NOTE_CLUSTER`. When a member creates or joins a
+cluster, it stores its identity first and that record afterward. If it crashes in between, the next attempt reuses
+the same member id. The host admits each id only once, so the retry does not add a second member. A `Group` is the
+exception: after an interrupted attempt, the member must start again with empty storage.
 
 Admission gives a joiner only the secrets and addresses. The log or a snapshot arrives later through ordinary Raft
-replication, and `Node` waits for it before the application runs.
+replication. `Node` waits for that data before it lets the application run.
 
-A `Group` is a static list of computers with a shared secret. Its computers find each other (`group`,
-`group_contact`), pick one of them to draft the cluster (`group_start`), and all write the same first log entries
-(`static_bootstrap`).
+A `Group` is a static list of computers with a shared secret. The computers first find each other (`group`,
+`group_contact`). They then choose one computer to define the new cluster (`group_start`), and all write the same
+first log entries (`static_bootstrap`).
 
-Two checks guard all paths: `argument_checks` rejects invalid arguments before anything is changed, and
-`storage_copies` rejects any storage that was copied or restored from a backup.
+Two checks apply in every case. `argument_checks` rejects invalid arguments before anything is changed, and
+`storage_copies` rejects storage that was copied or restored from a backup.
 """

@@ -1,8 +1,10 @@
 """Validates the arguments of `open_member` before anything is changed.
 
-Invalid arguments raise an error with a one-line explanation. Some defects in a state machine would only stop
-members much later, because `digest` is not called until log entries have been applied, and `snapshot` not until
-there are about 20,000 entries. This module logs such defects as warnings, so that the developer sees them at once.
+An invalid argument raises an error with a one-line explanation.
+
+This module also tries out the state machine's methods, and logs a warning for each defect that it finds. Without
+the warnings, the developer would notice these defects only much later, when they stop a running member. `digest`
+is first needed after log entries have been applied, and `snapshot` only after about 20,000 entries.
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ def check(
 def check_member_id(member: object) -> None:
     """Raise UsageError unless `member` has the type and size of a member id.
 
-    Without this check, the host would refuse the request with a misleading error about an unsupported action.
+    Without this check, an invalid id would be sent to the host, which would misreport it as an unsupported action.
     """
     if not isinstance(member, bytes) or len(member) != MEMBER_ID_SIZE:
         raise UsageError(f"member must be a member id of {MEMBER_ID_SIZE} bytes, got {member!r:.80}")
@@ -142,10 +144,11 @@ def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str,
 
 
 def find_defects(machine: StateMachine) -> Iterator[str]:
-    """Yield a warning for each state machine defect that would otherwise show up only much later."""
+    """Try out a state machine's methods, and yield the text of a warning for each defect found."""
     try:
         view = machine.view()
-    except Exception:  # no warning is needed: `open_member` calls `view` again and reports the error
+    # `open_member` calls `view` again later and reports the error then, so no warning is needed here.
+    except Exception:
         return
     if any(each is view for each in getattr(machine, "__dict__", {}).values()) and type(view).__hash__ is None:
         yield (

@@ -142,7 +142,10 @@ class NeverHadHost:
 
 @dataclass(frozen=True, slots=True)
 class OtherCluster:
-    """Message sent in reply to `NeverHadHost` by a member of a different cluster that has a host."""
+    """Message that reports that the group has already formed a different cluster.
+
+    A member of that cluster sends it in reply to `NeverHadHost`, provided that its own cluster has a host.
+    """
 
     cluster: ClusterId
 
@@ -191,7 +194,10 @@ class GroupTransport(UdpTransport):
         self.bootstrap_datagrams: deque[tuple[bytes, Address]] = deque(maxlen=QUEUED_DATAGRAMS_MAX)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """Return the next ordinary datagram, moving any bootstrap datagrams before it to their own queue."""
+        """Return the next datagram that is not a bootstrap datagram, or None.
+
+        Any bootstrap datagrams that are read along the way are added to `bootstrap_datagrams`.
+        """
         while (received := super().receive_nowait()) is not None and received[0][:1] == FIRST_BYTE:
             self.bootstrap_datagrams.append(received)
         return received
