@@ -80,7 +80,7 @@ def _check_addresses(given: Sequence[str]) -> tuple[str, ...]:
         )
     unfit = next((each for each in parsed if each.port == 0), None)
     if unfit is not None:
-        raise BadAddress(f"address {unfit} needs a port at which others can reach this member")
+        raise BadAddress(f"address {unfit} needs a port other than 0, so that other members can connect to it")
     return tuple(map(str, parsed))
 
 
@@ -102,7 +102,9 @@ def _check_serve(serve: object) -> None:
         )
     if not callable(serve):
         raise UsageError(f"serve must be a function, got {serve!r:.60}; write `async def serve(host): ...`")
-    _check_call(serve, "the server function", "serve(host)", "bind other arguments with functools.partial", None)
+    _check_call(
+        serve, "the server function", "serve(host)", "use functools.partial to supply any other arguments", None
+    )
     if inspect.isasyncgenfunction(serve):
         raise UsageError(
             "the server function must not contain `yield`, because an async generator would never run"
@@ -123,7 +125,7 @@ def _check_machine(machine: StateMachine) -> None:
         machine.apply,
         f"{name}.apply",
         "apply(self, command, context)",
-        "it receives no other arguments",
+        "the library passes no other arguments",
         b"",
         None,
     )

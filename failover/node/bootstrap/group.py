@@ -58,7 +58,10 @@ class Group:
         if len(self.secret) < SECRET_SIZE_MIN:
             raise UsageError(f"a group's secret must be at least {SECRET_SIZE_MIN} bytes long")
         if unfit := [text for text in self.addresses if host_names.parse(text).port == 0]:
-            raise BadAddress(f"group address {unfit[0]} needs a port at which the other machines can reach it")
+            raise BadAddress(
+                f"group address {unfit[0]} needs a port other than 0, so that the other computers can connect "
+                "to it"
+            )
 
     @property
     def machines(self) -> int:
