@@ -1,4 +1,4 @@
-"""Interactive play in a terminal with typed commands. The next paragraph doubles as the in-game help.
+"""Interactive play in a terminal. The `help` command prints the rest of this docstring.
 
 Commands: ready, start, B3xC1 or b3 c1 (attack), end, say TEXT, bot hard, map small, turn 60, rounds 20, players 4,
 surrender, rematch, code (show a code for players on this network), quit
