@@ -23,9 +23,9 @@ loop).
     sidecar/           a member in a separate process, for games in other languages
     cli/               the command line
 
-Each package imports only the packages listed above it. `messages` and `settings` rank just after `state`.
-tests/unit/test_packages.py enforces this order, and docs/explanation/architecture.md traces a request through the
-layers.
+Each package imports only the packages listed above it. In this import order, settings.py and messages.py come
+between state/ and node/. tests/unit/test_packages.py enforces the order, and docs/explanation/architecture.md
+traces a request through the layers.
 """
 
 from __future__ import annotations

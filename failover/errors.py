@@ -6,14 +6,14 @@ FailoverError
 │   ├── BadAddress          the address is malformed or does not belong to this computer
 │   └── BadSettings         a setting is unknown or out of range
 ├── NotHost                 there is no host, or this member is not the host; no effect; retry
-│   └── Overloaded          still the host, but too many commands are uncommitted; no effect; retry
+│   └── Overloaded          too many commands are waiting to be committed; no effect; retry
 ├── OutcomeUnknown          the command may or may not have been applied; check the state before retrying
 ├── Refused                 the host or its server function rejected the request; no effect
 ├── LossNotAccepted         `continue_alone` would lose committed commands; no effect
-├── Superseded              the cluster continued as another generation; reopen the storage to rejoin
-├── FoundedElsewhere        the rest of the group created another cluster; join it with a new storage file
-├── WrongVersion            this program does not support the cluster's rules version or feature level
-├── NotAdmitted             joining failed: the invite is used up or expired, refused, or wrong game version
+├── Superseded              the game continued without this member; reopen the storage file to rejoin
+├── FoundedElsewhere        the other computers created a different cluster; join it with a new storage file
+├── WrongVersion            the cluster needs another version of the game rules, or a newer library
+├── NotAdmitted             the ticket is used up or expired, the host refused, or the game version is wrong
 ├── Unreachable             no member responded at the given addresses, or the invite was closed
 ├── Closed                  this member is closed or has stopped; no effect
 ├── PortInUse               another program is using the port; choose another port, or 0
@@ -23,7 +23,7 @@ FailoverError
 ├── StorageMissing          the storage is empty, and neither `ticket` nor `create` was given
 ├── StorageFailed           a disk operation failed (full, read-only); earlier writes are intact
 ├── MachineFailed           a method of the application's state machine raised an exception
-│   └── ApplyFailed         that method was `apply`
+│   └── ApplyFailed         the state machine's `apply` method raised an exception
 └── MalformedBytes          untrusted input is invalid; the library catches this, counts it and drops the input
 """
 
