@@ -45,7 +45,7 @@ class Invitation:
         self._invites_to_close: set[bytes] = set()
         """The IDs of the lobby's invites that still have to be closed because the game has started.
 
-        Only the host can close an invite, so this member keeps the IDs until it is the host.
+        The game leaves closing them to the host, so this member keeps the IDs in case it becomes the host.
         """
         self._lobby_hosts: set[failover.MemberId] = set()
         """The members that have been the host during this lobby and are still connected."""
