@@ -22,6 +22,7 @@ original_token_bytes = secrets.token_bytes
 
 async def publish_status(member):
     path = Path(os.environ[STATUS_FOLDER_VARIABLE], f"{os.getpid()}.json")
+    temporary = path.with_suffix(f".{member.id.hex()}")  # a process may run several members, each in a thread
     published = None
     with suppress(failover.Closed):
         while True:
@@ -30,8 +31,8 @@ async def publish_status(member):
             voters = sum(each.votes for each in status.members)
             report = Report(os.getpid(), name, member.is_host, voters, status.failures_survived)
             if report != published:
-                path.with_suffix(".new").write_text(json.dumps(asdict(report)), encoding="utf-8")
-                path.with_suffix(".new").replace(path)
+                temporary.write_text(json.dumps(asdict(report)), encoding="utf-8")
+                temporary.replace(path)
                 published = report
             await trio.sleep(PUBLISH_INTERVAL_S)
 

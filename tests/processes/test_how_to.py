@@ -33,7 +33,7 @@ def run_example(page: str, folder: Path, *replaced: tuple[str, str]) -> str:
     command = [sys.executable, "-W", "error", str(script)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert done.returncode == 0, done.stderr
-    assert done.stderr == ""
+    assert not done.stderr, done.stderr
     return done.stdout
 
 
