@@ -155,7 +155,7 @@ def _default_folder() -> Path:
     try:
         return data_folder() / "witness"
     except RuntimeError:  # HOME is not set and the user has no passwd entry
-        raise click.ClickException("this account has no home folder; set HOME or specify --folder") from None
+        raise click.ClickException("cannot find your home folder: set HOME or specify --folder") from None
 
 
 def _read(file: BinaryIO | None) -> list[str]:

@@ -23,7 +23,7 @@ HOSTS = re.compile(r"(\S+) hosts: (\d+) ms of silence \+ (\d+) ms of election")
 STEP = re.compile(r"step (\d+)")
 REFUSED = re.compile(r"no: (that cell is occupied|\d\.\d s to wait)")
 GREETING = "type a or d, and Enter"
-WARNING = re.compile(r"WARNING: (?P<reachable>\d) of \d voters reachable")
+WARNING = re.compile(r"WARNING: (?P<reachable>\d) of \d reachable")
 TICKET = re.compile(r"(?:ticket: )?(failover1-[a-z2-7]+)")
 
 

@@ -67,10 +67,10 @@ class Network(Card):
             trip = f"{member.round_trip_ms:.1f} ms" if member.round_trip_ms is not None else "–"
             loss = f"{100 * link.loss:.0f}%" if link is not None and link.loss is not None else "–"
             cells = (fitness, trip, loss, link.path if link else "", link.address if link else "")
-            for x, cell, room in zip(columns[2:], cells, (110, 100, 80, 84, box.width - 824), strict=True):
+            for x, cell, room in zip(columns[2:], cells, (110, 100, 80, 84, box.width - 832), strict=True):
                 page.write(cell, box.x + x, y, 15.0, TEXT, room=room, layer=2)
             if may_remove and not mine:
-                spot = Box(box.right - 74, y - 11, 74, 22)
+                spot = Box(box.right - 82, y - 11, 82, 22)
                 page.button(f"remove {member.member.hex()}", spot, "Remove", size=13.0)
 
     def _migrations(self, page: Page, box: Box) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 import trio
-from world import Ledger, calendar, host_of, in_virtual_time, settled, until, voters
+from world import Ledger, host_of, in_virtual_time, settled, until, virtual_wall_clock, voters
 
 import failover
 
@@ -252,7 +252,9 @@ async def test_a_lone_host_resumes_immediately_after_system_sleep(world):
             await trio.sleep(1.0)
 
     surroundings = failover.Surroundings(
-        clock=lambda: trio.current_time() + slept_s, unix_time=lambda: calendar() + slept_s, tends_garbage=False
+        clock=lambda: trio.current_time() + slept_s,
+        unix_time=lambda: virtual_wall_clock() + slept_s,
+        tends_garbage=False,
     )
     alone = failover.open_member(
         Ledger(), found=True, serve=serve, surroundings=surroundings, transport=world.air.transport()

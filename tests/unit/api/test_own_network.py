@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from world import Ledger, calendar, idle_computer, in_virtual_time, until
+from world import Ledger, idle_computer, in_virtual_time, until, virtual_wall_clock
 
 import failover
 
@@ -31,7 +31,7 @@ class Relay:
 
 def options(transport, **others):
     surroundings = failover.Surroundings(
-        clock=trio.current_time, unix_time=calendar, look_at_computer=idle_computer
+        clock=trio.current_time, unix_time=virtual_wall_clock, look_at_computer=idle_computer
     )
     return {"transport": transport, "surroundings": surroundings, **others}
 

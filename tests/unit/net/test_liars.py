@@ -5,7 +5,7 @@ The tests bound the traffic that such a member can make its peers send to a thir
 
 from itertools import count
 
-from home_network import HomeNetwork, relayed_by, relayed_in_one_home, talk, two_homes, way
+from home_network import HomeNetwork, active_path, relayed_by, relayed_in_one_home, talk, two_homes
 from memory_network import Network, append, meet, notice, pair
 
 from failover.net import frames
@@ -201,7 +201,7 @@ def test_one_spoofed_response_barely_delays_the_real_peer():
     network.run(0.05)
     network.kinds = ()
     heard = talk(network, alice, bob, seconds=1)
-    assert way(alice, bob) == bob.address
+    assert active_path(alice, bob) == bob.address
     assert heard[bob.member][0][0] < network.now - 1 + 0.3
 
 
@@ -339,7 +339,7 @@ def test_peers_that_prefer_different_paths_settle_on_one():
     talk(network, alice, bob, seconds=20)
     assert paths.switches + bob.peers._members[alice.member].paths.switches - switches <= 1
     assert len(network.log) < 2 * 20 / 0.03 * 1.2, "too much traffic besides the messages"
-    assert (way(alice, bob) == bob.address) == (way(bob, alice) == alice.address)
+    assert (active_path(alice, bob) == bob.address) == (active_path(bob, alice) == alice.address)
 
 
 def test_a_working_path_is_not_evicted_by_addresses_that_never_reply():

@@ -1,6 +1,6 @@
 """Path selection: when traffic to a peer switches to another path, and when it must not."""
 
-from home_network import HomeNetwork, longest_gap, relayed_in_one_home, talk, way
+from home_network import HomeNetwork, active_path, longest_gap, relayed_in_one_home, talk
 from memory_network import Network, meet, notice, pair
 
 from failover.net.addresses import Address, RelayedAddress, is_safe_target
@@ -22,7 +22,7 @@ def test_a_laptop_that_changes_networks_is_reachable_again_within_200_ms():
         "Bob's own messages must arrive without interruption"
     )
     assert longest_gap(heard[bob.member], since=began) < 0.2
-    assert way(alice, bob) == bob.address
+    assert active_path(alice, bob) == bob.address
     assert alice.peers._members[bob.member].paths.switches == 1
 
 
@@ -36,12 +36,12 @@ def test_while_a_path_is_suspect_messages_also_take_a_second_path_and_arrive_onc
     heard = talk(network, alice, bob, carol, seconds=4)
     from_alice = [(at, who) for at, who in heard[bob.member] if who == alice.member]
     assert longest_gap(from_alice, since=began) < 0.2
-    assert way(alice, bob) == RelayedAddress(carol.member, bob.member[:12])
-    assert way(bob, alice) == alice.address or isinstance(way(bob, alice), RelayedAddress)
+    assert active_path(alice, bob) == RelayedAddress(carol.member, bob.member[:12])
+    assert active_path(bob, alice) == alice.address or isinstance(active_path(bob, alice), RelayedAddress)
     network.blocked.clear()
     assert bob.peers.counters["data: replayed or too old"] < 60, "too many duplicates"
     talk(network, alice, bob, carol, seconds=40)
-    assert way(alice, bob) == bob.address, "the direct path is found again"
+    assert active_path(alice, bob) == bob.address, "the direct path is found again"
 
 
 def test_probes_to_a_dead_peer_are_limited():
@@ -72,7 +72,7 @@ def test_valid_datagrams_from_another_address_do_not_replace_a_working_path():
             network._queue.pop()
             alice.peers.datagram_received(data, ELSEWHERE, network.now)
         network.run(0.03)
-    assert way(alice, bob) == bob.address
+    assert active_path(alice, bob) == bob.address
     sent = sum(len(data) for data, _, target in network.log if target == ELSEWHERE)
     assert 0 < sent < 3 * 30 * 40, "expected only a few PINGs"
 
@@ -87,7 +87,7 @@ def test_paths_of_one_peer_are_bounded():
         network._queue.clear()
         alice.peers.datagram_received(data, Address(f"198.51.{number}.1", 4000), network.now)
     assert len(alice.peers._members[bob.member].paths.known) == PATHS_MAX
-    assert way(alice, bob) == bob.address
+    assert active_path(alice, bob) == bob.address
     to_others = [data for data, source, target in network.log if source == alice.address and target != bob.address]
     assert len(to_others) <= 14, "PINGs exceeded the token bucket"
 
@@ -139,6 +139,6 @@ def test_address_lists_cannot_be_used_to_flood_a_victim():
 
 def test_a_better_path_takes_over_even_if_the_old_one_works():
     network, alice, bob, carol = relayed_in_one_home()
-    assert isinstance(way(alice, bob), RelayedAddress)
+    assert isinstance(active_path(alice, bob), RelayedAddress)
     talk(network, alice, bob, carol, seconds=40)
-    assert way(alice, bob) == bob.address and way(bob, alice) == alice.address
+    assert active_path(alice, bob) == bob.address and active_path(bob, alice) == alice.address

@@ -3,7 +3,7 @@ reach.
 """
 
 import pytest
-from home_network import Router, longest_gap, relayed_by, talk, two_homes, way
+from home_network import Router, active_path, longest_gap, relayed_by, talk, two_homes
 from memory_network import append, meet, notice
 
 from failover.net import frames
@@ -17,7 +17,7 @@ def test_members_behind_ordinary_nats_find_a_direct_path():
     network, alice, bob, carol = two_homes(fickle=False)
     heard = talk(network, alice, bob, carol, seconds=3)
     assert {sender for _, sender in heard[alice.member]} == {bob.member, carol.member}
-    assert way(alice, bob).ip == "203.0.113.2" and way(bob, alice).ip == "203.0.113.1"
+    assert active_path(alice, bob).ip == "203.0.113.2" and active_path(bob, alice).ip == "203.0.113.1"
     assert alice.link().path == "lan" or alice.link().address
 
 
@@ -34,8 +34,8 @@ def test_the_first_message_crosses_two_nats_within_half_a_second():
 def test_members_behind_symmetric_nats_use_a_relay():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
-    assert way(alice, bob) == RelayedAddress(carol.member, short_id(bob.member))
-    assert way(bob, alice) == RelayedAddress(carol.member, short_id(alice.member))
+    assert active_path(alice, bob) == RelayedAddress(carol.member, short_id(bob.member))
+    assert active_path(bob, alice) == RelayedAddress(carol.member, short_id(alice.member))
     heard = talk(network, alice, bob, carol, seconds=2)
     assert sum(sender == alice.member for _, sender in heard[bob.member]) > 60
     assert max(len(data) for data, _, _ in network.log) <= 1200
@@ -65,14 +65,14 @@ def test_a_relay_that_leaves_is_replaced_by_another():
     dave = network.player(4)
     meet(alice, bob, carol, dave)
     talk(network, alice, bob, carol, dave, seconds=3)
-    relay = way(alice, bob).relay
+    relay = active_path(alice, bob).relay
     going, staying = (carol, dave) if relay == carol.member else (dave, carol)
     network.cut.add(going.address)
     began = network.now
     heard = talk(network, alice, bob, staying, seconds=5)
     from_alice = [(at, who) for at, who in heard[bob.member] if who == alice.member]
     assert longest_gap(from_alice, since=began) < 1.0
-    assert way(alice, bob).relay == way(bob, alice).relay == staying.member
+    assert active_path(alice, bob).relay == active_path(bob, alice).relay == staying.member
 
 
 @pytest.mark.parametrize("fickle", [False, True])

@@ -115,7 +115,7 @@ def test_a_member_that_sends_garbage_is_logged_once_a_minute(caplog):
     assert [counted[reason] for reason in reasons] == [150] * 4
     lines = warnings(caplog)
     assert len(lines) == 3
-    assert all(f"member {bob.member.hex()[:8]} " in line for line in lines)
+    assert all(f"member {bob.member.hex()[:8]}: " in line for line in lines)
     assert all("(239 similar warnings suppressed)" in line for line in lines[1:])
 
 

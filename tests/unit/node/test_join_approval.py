@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 import trio
-from tally import founded, member, until
+from tally import member, new_replica, until
 
 import failover
 from failover.errors import BadSettings
@@ -132,7 +132,7 @@ def secrets(epoch: int, letter: bytes = b"n") -> Secrets:
 
 
 def test_a_departure_triggers_secret_rotation_and_the_first_valid_secrets_win():
-    replica, _ = founded()
+    replica, _ = new_replica()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, None, NewSecrets(secrets(2)))
     assert in_directory(replica).secrets == (SECRETS,), "secrets must not rotate before a member departs"
@@ -146,19 +146,19 @@ def test_a_departure_triggers_secret_rotation_and_the_first_valid_secrets_win():
 
 
 def test_the_last_four_secrets_are_kept_and_survive_a_snapshot():
-    replica, _ = founded()
+    replica, _ = new_replica()
     for epoch in range(2, 9):
         apply(replica, None, RemoveMember(B), A)
         apply(replica, None, NewSecrets(secrets(epoch)))
     apply(replica, None, RemoveMember(B), A)
     assert [each.version for each in in_directory(replica).secrets] == [8, 7, 6, 5] and SECRETS_MAX == 4
-    other, _ = founded()
+    other, _ = new_replica()
     other.restore(replica.applied_index, list(replica.snapshot()))
     assert other.cluster_info == replica.cluster_info
 
 
 def test_a_removal_closes_all_invites_but_leaving_closes_none():
-    replica, _ = founded()
+    replica, _ = new_replica()
     apply(replica, None, OpenInvite(b"i" * 16, b"s" * 32, 2, 0))
     apply(replica, None, RemoveMember(B), A)
     assert set(in_directory(replica).invites) == {b"i" * 16}
@@ -167,7 +167,7 @@ def test_a_removal_closes_all_invites_but_leaving_closes_none():
 
 
 def test_an_invite_that_was_used_up_is_not_opened_again():
-    replica, _ = founded()
+    replica, _ = new_replica()
     invite = OpenInvite(b"i" * 16, b"s" * 32, 1, 0)
     apply(replica, None, invite)
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b"i" * 16), A, B)
@@ -237,7 +237,7 @@ async def test_the_application_decides_about_a_joiner(answer):
 
 def test_a_program_with_its_own_loop_can_admit_a_joiner():
     options = {"bind": "127.0.0.1", "settings": ASKS}
-    with failover.start_member(founded()[1], found=True, **options) as host:
+    with failover.start_member(new_replica()[1], found=True, **options) as host:
         ticket = host.invite().result(DEADLINE_S)
         assert len(host.invites()) == 1
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 import trio
-from tally import A, founded, member, until, voters
+from tally import A, member, new_replica, until, voters
 
 import failover
 from failover.errors import StorageFailed
@@ -52,7 +52,7 @@ def apply(replica: Replica, caller: Caller | None, what: bytes | SystemAction, *
 
 
 def test_a_duplicate_request_from_a_removed_member_is_not_applied_again() -> None:
-    replica, machine = founded()
+    replica, machine = new_replica()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, Caller(B, 1, 1, 1), b"once")
     apply(replica, Caller(A, 1, 1, 1), RemoveMember(B), A)
@@ -61,14 +61,14 @@ def test_a_duplicate_request_from_a_removed_member_is_not_applied_again() -> Non
 
 
 def test_leaving_clears_the_members_client_session() -> None:
-    replica, _ = founded()
+    replica, _ = new_replica()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     assert apply(replica, Caller(B, 1, 1, 1), RemoveMember(B), A) is not None
     assert replica.client_sessions.dump() == []
 
 
 def test_a_membership_change_is_applied_even_if_its_request_was_abandoned() -> None:
-    replica, _ = founded()
+    replica, _ = new_replica()
     apply(replica, Caller(A, 1, 5, 5), b"later")
     apply(replica, Caller(A, 1, 4, 4), Admit(MemberInfo(B, "b", ()), b""), A, B)
     assert replica.cluster_info is not None and B in replica.cluster_info.members

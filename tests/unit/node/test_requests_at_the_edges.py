@@ -18,7 +18,7 @@ from unittest.mock import Mock
 
 import pytest
 import trio
-from tally import A, context_of, founded
+from tally import A, context_of, new_replica
 from trio.testing import MockClock
 
 import failover
@@ -123,7 +123,7 @@ class Edges:
     session: int = 0
 
     def __post_init__(self) -> None:
-        self.asker, _ = founded()
+        self.asker, _ = new_replica()
         self.hosts: list[OneHost] = []
         self.next_life()
 
@@ -134,7 +134,7 @@ class Edges:
         self.requests = RequestClient(context, self.session)
 
     def replica_of_committed(self) -> tuple[Replica, Any]:
-        replica, machine = founded()
+        replica, machine = new_replica()
         for entry in self.committed:
             replica.apply(entry)
         return replica, machine

@@ -13,7 +13,7 @@ from unittest.mock import patch
 
 import pytest
 import trio
-from tally import Tally, founded, member, until
+from tally import Tally, member, new_replica, until
 
 import failover
 from failover.ids import LogIndex, MemberId
@@ -44,7 +44,7 @@ async def test_a_restart_from_a_snapshot_applies_what_followed_it_exactly_once(w
 
 
 def test_a_snapshot_excludes_changes_made_before_its_first_chunk_is_read() -> None:
-    replica, machine = founded()
+    replica, machine = new_replica()
     machine.items.append("before")
     pieces = replica.snapshot()
     machine.items.append("after")

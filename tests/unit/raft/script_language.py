@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 import script_trace as words
 from script_conditions import ScriptError, condition, live, member
 from script_process import Process
-from script_world import Letter, Rule, World, ids
+from script_world import Envelope, Rule, World, ids
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft import messages
@@ -394,7 +394,7 @@ class Story:
             else:
                 self._take(letter)
 
-    def _take(self, letter: Letter) -> None:
+    def _take(self, letter: Envelope) -> None:
         self.world.held.remove(letter)
         self.world.deliver(letter)
 

@@ -24,7 +24,7 @@ def test_a_script_produces_its_recorded_trace(path):
     written = path.read_text(encoding="utf-8")
     try:
         real = str(script_language.run(script_language.read(written)))
-    except (ScriptError, script_language.NotSo) as error:  # other exceptions keep their traceback
+    except (ScriptError, script_language.ExpectationFailed) as error:  # other exceptions keep their traceback
         pytest.fail(f"{path.name}: {error}", pytrace=False)
     if REWRITE:
         path.write_text(real, encoding="utf-8")

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 import pytest
-from commands import ANN, BEN, SPOILING, Log, copied
+from commands import ANN, BEN, CORRUPTIONS, Log, copied
 from hypothesis import example, given
 from hypothesis import strategies as st
 from world import in_virtual_time, until
@@ -154,7 +154,7 @@ def test_stored_commands_and_snapshots_keep_their_meaning(stored):
     assert restored.digest() == machine.digest()
 
 
-@pytest.mark.parametrize("spoil", SPOILING)
+@pytest.mark.parametrize("spoil", CORRUPTIONS)
 def test_a_damaged_snapshot_is_refused(spoil):
     data = spoil(b"".join(filled()[0].snapshot()))
     with pytest.raises(failover.MalformedBytes):

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
-from tally import founded
+from tally import new_replica
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.messages import Entry
@@ -181,7 +181,7 @@ def apply(
 
 
 def test_a_later_session_gets_the_original_reply_without_reapplying():
-    replica, machine = founded()
+    replica, machine = new_replica()
     assert apply(replica, 2, 1, 1, b"k", b"once") == b"1"
     assert apply(replica, 3, 2, 1, b"k", b"once") == b"1"
     assert apply(replica, 4, 2, 1, b"k", b"once") == b"1", "a duplicate of the later request gets the same reply"
@@ -189,49 +189,49 @@ def test_a_later_session_gets_the_original_reply_without_reapplying():
 
 
 def test_two_log_entries_with_the_same_key_are_applied_once():
-    replica, machine = founded()
+    replica, machine = new_replica()
     assert apply(replica, 2, 1, 1, b"k", b"once") == b"1"
     assert apply(replica, 3, 1, 2, b"k", b"once") == b"1"
     assert machine.items == ["once"]
 
 
 def test_a_different_body_under_the_same_key_is_not_applied():
-    replica, machine = founded()
+    replica, machine = new_replica()
     apply(replica, 2, 1, 1, b"k", b"once")
     assert apply(replica, 3, 2, 1, b"k", b"other") is None
     assert machine.items == ["once"]
 
 
 def test_the_host_may_propose_a_command_that_differs_from_the_request():
-    replica, machine = founded()
+    replica, machine = new_replica()
     assert apply(replica, 2, 1, 1, b"k", b"proposed", b"asked") == b"1"
     assert apply(replica, 3, 2, 1, b"k", b"proposed now", b"asked") == b"1"
     assert machine.items == ["proposed"]
 
 
 def test_an_entry_from_an_earlier_session_is_skipped_after_a_later_session():
-    replica, machine = founded()
+    replica, machine = new_replica()
     apply(replica, 2, 2, 1, b"other", b"later")
     assert apply(replica, 3, 1, 1, b"k", b"earlier") is None
     assert machine.items == ["later"]
 
 
 def test_keys_survive_a_snapshot():
-    replica, machine = founded()
+    replica, machine = new_replica()
     apply(replica, 2, 1, 1, b"k", b"once")
-    fresh, same = founded()
+    fresh, same = new_replica()
     fresh.restore(LogIndex(2), replica.snapshot())
     assert apply(fresh, 3, 2, 1, b"k", b"once") == b"1"
     assert same.items == machine.items == ["once"]
 
 
 def test_a_snapshot_from_a_version_without_keys_can_be_restored():
-    replica, _ = founded()
+    replica, _ = new_replica()
     replica.apply(Entry(LogIndex(2), Term(1), RECORDS.encode(AppCommand(7, None, b"a"))))
     whole = b"".join(replica.snapshot())
     size = int.from_bytes(whole[:4], "little")
     head = cbor2.dumps(cbor2.loads(whole[4 : 4 + size])[:3])
-    fresh, machine = founded()
+    fresh, machine = new_replica()
     fresh.restore(LogIndex(2), iter([len(head).to_bytes(4, "little") + head + whole[4 + size :]]))
     assert machine.items == ["a"]
     assert fresh.idempotency_table.dump() == []
@@ -241,7 +241,7 @@ def test_a_snapshot_from_a_version_without_keys_can_be_restored():
 @settings(deadline=None)
 def test_for_any_log_each_key_is_applied_once_and_has_one_reply(calls):
     """Sessions and sequence numbers appear in any order, as they can in a log written by several hosts."""
-    replica, machine = founded()
+    replica, machine = new_replica()
     heard: dict[int, bytes] = {}
     for index, (session, at, key) in enumerate(calls, start=2):
         reply = apply(replica, index, session, 10 * key + at, number(key), b"%d" % key)

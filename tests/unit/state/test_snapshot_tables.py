@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from tally import Tally, founded
+from tally import Tally, new_replica
 
 from failover.errors import MalformedBytes
 from failover.ids import LogIndex
@@ -34,7 +34,7 @@ SPOILT: dict[str, Callable[[list[Any]], object]] = {
 
 @pytest.mark.parametrize("how", SPOILT)
 def test_invalid_tables_are_rejected_and_change_nothing(how: str) -> None:
-    replica, machine = founded()
+    replica, machine = new_replica()
     tables = tables_of(replica)
     SPOILT[how](tables)
     machine.items.append("before")
@@ -52,7 +52,7 @@ def test_data_that_is_not_a_snapshot_is_rejected(content: bytes) -> None:
 
 
 def test_snapshot_tables_round_trip() -> None:
-    replica, _ = founded()
+    replica, _ = new_replica()
     other = Replica(Tally())
     other.restore(LogIndex(1), replica.snapshot())
     assert other.cluster_info == replica.cluster_info and tables_of(other) == tables_of(replica)

@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from lives import held_by, pieces, steps
+from lives import chunk_steps, held_by, steps
 
 from failover.storage.sqlite import SqliteStorage
 from tests.tiers import by_tier
@@ -148,7 +148,7 @@ def test_a_power_failure_loses_nothing_that_was_acknowledged(tmp_path, held, see
     life = steps()
     storage = SqliteStorage(path)
     storage._connection().execute(f"PRAGMA wal_autocheckpoint = {checkpoint_every}")
-    synced, tears, unsynced = Files(path), 0, pieces(life)
+    synced, tears, unsynced = Files(path), 0, chunk_steps(life)
     for number, step in enumerate(life, 1):
         step(storage)
         after = Files(path)

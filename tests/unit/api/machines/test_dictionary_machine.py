@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 import pytest
-from commands import SPOILING, Log, copied
+from commands import CORRUPTIONS, Log, copied
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -114,7 +114,7 @@ def test_a_snapshot_is_unaffected_by_later_commands():
     assert other.digest() == digest != machine.digest()
 
 
-@pytest.mark.parametrize("spoil", SPOILING)
+@pytest.mark.parametrize("spoil", CORRUPTIONS)
 def test_a_corrupt_snapshot_is_rejected_and_changes_nothing(spoil):
     machine = raw()
     asked(Log(machine), {}, {b"a": b"1"})

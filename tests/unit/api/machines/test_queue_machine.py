@@ -1,7 +1,7 @@
 """Tests `QueueMachine` against plain lists as a reference model, and with malformed input."""
 
 import pytest
-from commands import ANN, BEN, SPOILING, Log, copied
+from commands import ANN, BEN, CORRUPTIONS, Log, copied
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -300,7 +300,7 @@ def test_a_snapshot_is_unaffected_by_later_commands():
     assert other.digest() == digest != machine.digest()
 
 
-@pytest.mark.parametrize("spoil", SPOILING)
+@pytest.mark.parametrize("spoil", CORRUPTIONS)
 def test_a_corrupt_snapshot_is_rejected_and_changes_nothing(spoil):
     machine, other = raw(), raw()
     Asker(machine).put(b"t", b"1")
