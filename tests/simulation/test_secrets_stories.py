@@ -150,7 +150,7 @@ def test_a_member_that_missed_too_many_departures_reconnects_with_a_new_ticket(c
         cid.start()
         world.run(11.0)
         assert epochs(cid) == [1] and log_of(cid).last_index < log_of(ada).last_index
-        assert "open its storage with a new ticket" in caplog.text
+        assert "open this storage with a new ticket" in caplog.text
         assert not any(cid.process.node.engine._peers.is_connected(other.member) for other in (ada, ben))
         tickets = ask(ada, lambda member: member.invite())
         world.run_until(lambda: tickets, 5.0)

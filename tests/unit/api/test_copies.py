@@ -207,5 +207,5 @@ async def test_restarts_in_any_order_are_not_mistaken_for_copies(three):
 async def test_a_corrupt_incarnation_record_raises_storage_corrupt(three):
     await three.close(1)
     three.storages[1].set_note(NOTE_INCARNATIONS, b"x" * 65)
-    with pytest.raises(failover.StorageCorrupt, match="incarnations is corrupt"):
+    with pytest.raises(failover.StorageCorrupt, match="last started is corrupt"):
         await three.open(1)

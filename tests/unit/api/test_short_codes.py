@@ -130,7 +130,7 @@ async def test_the_error_for_a_lost_reply_mentions_the_local_firewall_and_ticket
         ada = await world.open(found=True)
         code, ticket = await ada.member.short_code(), await ada.member.invite()
         with pytest.raises(
-            failover.Unreachable, match=r"firewall .* on this computer .*, or for a ticket, which works"
+            failover.Unreachable, match=r"if this computer runs a stateful firewall, ask for a ticket instead"
         ):
             await world.open(ticket=code)
         await world.open(ticket=ticket)
