@@ -179,7 +179,7 @@ def test_an_extra_or_missing_byte_fails_to_decode():
 
 
 def test_the_golden_ticket_decodes_to_its_expected_fields():
-    prefix = re.search(r"^`(failover\d-)` and the bytes below", PAGE.text, re.M)[1]
+    prefix = re.search(r"A ticket is the prefix `(failover\d-)`", PAGE.text)[1]
     text = GOLDEN["ticket"].removeprefix(prefix).upper()
     raw = base64.b32decode(text + "=" * (-len(text) % 8))
     said = PAGE.read_all(PAGE.ticket, raw)
@@ -334,15 +334,18 @@ def test_the_page_decoder_does_not_import_the_library():
 @pytest.mark.parametrize(
     ("before", "after"),
     [
-        ("| 5 ACCEPT | transfer u32, below", "| 5 ACCEPT | transfer u16, below"),
-        ("| 7 ACK | transfer u32, below u32, size u16", "| 7 ACK | below u32, transfer u32, size u16"),
-        ("| 2 PONG | token u64, observed address |", "| 2 PONG | token u64 |"),
-        ("family u8 (0 none, 4 IPv4, 6 IPv6)", "family u8 (0 none, 4 IPv4)"),
-        ("| 9 | CommitNotice | term number, commit_index number |", "| 9 | CommitNotice | term number |"),
-        ("learners {member}, learners_next {member}", "learners_next {member}, learners {member}"),
-        ("| name_size u8 (to 64), name text[name_size] | |", "| name_size u8 (to 3), name text[name_size] | |"),
-        ("number, is_leaving bool, hint number (to 255)", "number, is_leaving bool, hint number (to 1)"),
-        ("8: ephemeral 32 · 40: sealed static 48", "8: ephemeral 40 · 48: sealed static 40"),
+        ("| 5 ACCEPT | transfer: u32, below", "| 5 ACCEPT | transfer: u16, below"),
+        ("| 7 ACK | transfer: u32, below: u32, size: u16", "| 7 ACK | below: u32, transfer: u32, size: u16"),
+        ("| 2 PONG | token: u64, observed: address |", "| 2 PONG | token: u64 |"),
+        ("family: u8 (0 none, 4 IPv4, 6 IPv6)", "family: u8 (0 none, 4 IPv4)"),
+        ("| 9 | CommitNotice | term: number, commit_index: number |", "| 9 | CommitNotice | term: number |"),
+        ("learners: {member}, learners_next: {member}", "learners_next: {member}, learners: {member}"),
+        (
+            "| name_size: u8 (max 64), name: text[name_size] | |",
+            "| name_size: u8 (max 3), name: text[name_size] | |",
+        ),
+        ("number, is_leaving: bool, hint: number (max 255)", "number, is_leaving: bool, hint: number (max 1)"),
+        ("ephemeral (32 bytes) · 40: sealed static (48", "ephemeral (40 bytes) · 48: sealed static (40"),
     ],
 )
 def test_an_error_in_the_page_is_detected(before, after, monkeypatch):
@@ -356,12 +359,14 @@ def test_an_error_in_the_page_is_detected(before, after, monkeypatch):
     "row",
     [
         "| 8 END | the transfer (u32) | |",
-        "| 8 END | transfer u32 (about 7) | |",
-        "| 8 END | transfer u32; number u8 | |",
+        "| 8 END | transfer: u32 (about 7) | |",
+        "| 8 END | transfer: u32; number: u8 | |",
     ],
 )
 def test_a_row_that_is_not_machine_readable_is_rejected(row):
     with pytest.raises(wire_page.BadPage):
         wire_page.parse(
-            PAGE.text.replace("| 8 END | transfer u32, by_sender u8 (0 by the receiver, 1 by the sender) | |", row)
+            PAGE.text.replace(
+                "| 8 END | transfer: u32, by_sender: u8 (0 by the receiver, 1 by the sender) | |", row
+            )
         )

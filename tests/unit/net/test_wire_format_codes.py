@@ -81,8 +81,8 @@ def test_the_golden_exchange_matches_the_page():
         name, fields, size = PAGE.codes[data[4]]
         assert len(data) == size and name not in said
         said[name] = PAGE.read_all(fields, data)
-        magic = re.search(r"The magic is `(\w+)` and a (\d)", PAGE.text)
-        assert said[name]["magic"] == magic[1].encode() + bytes([int(magic[2])]) and not any(said[name]["zero"])
+        magic = re.search(r"The `magic` field is `([0-9a-f ]+)`", PAGE.text)
+        assert said[name]["magic"] == bytes.fromhex(magic[1]) and not any(said[name]["zero"])
     assert [data["nonce"] for data in said.values()] == [said["SEEK"]["nonce"]] * 2 + [said["OPEN"]["nonce"]] * 4
     assert said["OPEN"]["cookie"] == said["HERE"]["cookie"]
     key, nonce = key_of(told, said), said["OPEN"]["nonce"]
@@ -156,8 +156,8 @@ def test_the_page_and_the_library_define_the_same_datagrams():
 @pytest.mark.parametrize(
     ("before", "after"),
     [
-        ("cookie 16, element 32, padding zeros | 128", "element 32, cookie 16, padding zeros | 128"),
-        ("nonce 16, mac 32, padding zeros | 1152", "nonce 16, mac 16, padding zeros | 1152"),
+        ("cookie: bytes[16], element: bytes[32]", "element: bytes[32], cookie: bytes[16]"),
+        ("nonce: bytes[16], mac: bytes[32]", "nonce: bytes[16], mac: bytes[16]"),
         ('`"failover code ticket"`', '`"failover code tickets"`'),
     ],
 )

@@ -16,10 +16,11 @@ import cbor2
 
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "wire-format.md"
 _FIELD = re.compile(
-    r"(?P<name>\w+) (?P<type>\w+(?:\[\w+\])?)(?: \((?P<bound>[^()]*)\))?(?: if (?P<on>\w+)(?: = (?P<value>\d+))?)?"
+    r"(?P<name>\w+): (?P<type>\w+(?:\[\w+\])?)(?: \((?P<bound>[^()]*)\))?"
+    r"(?: if (?P<on>\w+)(?: = (?P<value>\d+))?)?"
 )
-_MESSAGE_FIELD = re.compile(r"(?P<name>\w+) (?P<type>\w+\??|\[\w+\]|\{\w+\})(?: \((?P<bound>[^()]*)\))?")
-_LAYOUT_FIELD = re.compile(r"(?P<offset>\d+): (?P<name>[a-z0-9 ]*?[a-z]\d?)(?: (?P<size>\d+))?")
+_MESSAGE_FIELD = re.compile(r"(?P<name>\w+): (?P<type>\w+\??|\[\w+\]|\{\w+\})(?: \((?P<bound>[^()]*)\))?")
+_LAYOUT_FIELD = re.compile(r"(?P<offset>\d+): (?P<name>[a-z0-9 ]*?[a-z]\d?)(?: \((?P<size>\d+) bytes\))?")
 
 
 class Wrong(Exception):
@@ -116,8 +117,8 @@ class Page:
         if kind in ("u8", "u16", "u32", "u64"):
             raw = _take(data, at, int(kind[1:]) // 8)
             return int.from_bytes(raw, "little"), at + len(raw)
-        if kind.isdigit() or kind in ("bytes", "text", "message"):
-            raw = _take(data, at, int(kind) if kind.isdigit() else found[count_name])
+        if kind in ("bytes", "text", "message"):
+            raw = _take(data, at, int(count_name) if count_name.isdigit() else found[count_name])
             value = raw.decode() if kind == "text" else raw
             return (self.read_message(raw) if raw and kind == "message" else value), at + len(raw)
         if not count_name:
@@ -288,7 +289,7 @@ def _fields(cell: str, form: re.Pattern[str] = _FIELD) -> tuple[Field, ...]:
 
 def _bound(text: str) -> Bound:
     plain = re.sub(r"(?<=\d),(?=\d)", "", text)
-    span = re.fullmatch(r"(?:(\d+) )?to (\d+)", plain)
+    span = re.fullmatch(r"(?:(\d+) to|max) (\d+)", plain)
     if span:
         return Bound(int(span[1] or 0), int(span[2]))
     listed = [re.match(r"\d+\b", each) for each in plain.split(", ")]
