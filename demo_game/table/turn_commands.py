@@ -159,7 +159,7 @@ def check_time_out(table: Table, command: Timeout, now_ms: int) -> None:
     """Raise `Refusal` unless a timeout is for the current turn and host, and the time limit has passed."""
     limit_ms = table.limit_ms
     if limit_ms is None or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
-        raise Refusal("the timer command is for a different turn or host")
+        raise Refusal("the timer command is stale, because the turn or the host has changed")
     if table.used_ms(now_ms) < limit_ms:
         raise Refusal("the turn timer has not expired")
 
@@ -172,7 +172,7 @@ def time_out(table: Table, now_ms: int) -> Table:
 def tick(table: Table, command: Tick, now_ms: int) -> Table:
     """Record in the replicated state how much of the current turn's time has been used."""
     if table.phase is not Phase.PLAY or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
-        raise Refusal("the timer command is for a different turn or host")
+        raise Refusal("the timer command is stale, because the turn or the host has changed")
     used_ms = max(table.clock.used_ms, min(command.used_ms, _used(table, now_ms)))
     return replace(table, clock=replace(table.clock, used_ms=used_ms, mark_ms=now_ms))
 

@@ -251,4 +251,4 @@ async def test_slow_snapshot_chunks_are_logged_once(world, caplog, pieces_ms, to
             await ask(founder, 20)
             await until(lambda before=before: founder.member.status().snapshot_index > before)
     assert founder.member.status().slow_snapshot_ms == pytest.approx(told_ms, abs=0.1)
-    assert sum("snapshot took" in line for line in caplog.messages) == bool(told_ms)
+    assert sum("snapshot stalled the game" in line for line in caplog.messages) == bool(told_ms)

@@ -36,7 +36,7 @@ def halves(source: str) -> set[str]:
     found: set[str] = set()
     for node in ast.walk(ast.parse(source)):
         match node:
-            case ast.Return(value=ast.expr() as value):
+            case ast.Return(value=ast.expr() as value) | ast.Assign(targets=[ast.Name(id="refusal")], value=value):
                 found |= {text for text in texts(value) if re.fullmatch(r"[a-z][a-z0-9, ]+", text)}
             case ast.Call(func=ast.Attribute(attr="_drop") | ast.Name(id="MalformedBytes"), args=[first]):
                 found |= set(texts(first))

@@ -102,14 +102,14 @@ def test_invalid_addresses_are_skipped() -> None:
 async def test_join_accepted_fits_in_a_datagram_with_any_number_of_addresses() -> None:
     sent: list[object] = []
 
-    def send_to_guest(guest: MemberId, message: object, now: float) -> None:
+    def send_to_joiner(joiner: MemberId, message: object, now: float) -> None:
         sent.append(message)
 
     addresses = tuple(f"[2001:db8:1234:5678:9abc:def0:1234:{number}]:54321" for number in range(8))
     infos = [MemberInfo(MemberId(bytes([number]) * 32), "n" * 64, addresses) for number in range(10)]
     empty = ClusterInfo(ClusterId(b"c" * 16), Generation(b"g" * 16), (SECRETS,), {}, {})
     cluster_info = replace(empty, members={info.member: info for info in infos})
-    loop = SimpleNamespace(with_peers=lambda call: call(SimpleNamespace(send_to_guest=send_to_guest), 0.0))
+    loop = SimpleNamespace(with_peers=lambda call: call(SimpleNamespace(send_to_joiner=send_to_joiner), 0.0))
     context = SimpleNamespace(loop=loop, replica=SimpleNamespace(cluster_info=cluster_info))
     context.active_members = lambda: cluster_info.members
     joiners = Joiners(context, requests=None)  # type: ignore[arg-type]
