@@ -32,10 +32,11 @@ class _Commands(click.Group):
     """A command group that loads commands lazily and reports expected errors in one line, without a traceback."""
 
     def main(self, *args: Any, **options: Any) -> Any:
-        """Run the command line, or act as a watchdog if this process was started as one.
+        """Run the command line, unless this process was started as a watchdog.
 
-        A watchdog is a helper process that notifies the other members if the game crashes. If the game was
-        packaged with PyInstaller or a similar tool, the watchdog is a second copy of the game's own executable.
+        A watchdog is a helper process that notifies the other members if the game crashes. A game that was
+        packaged with PyInstaller or a similar tool starts its watchdog by running its own executable again. In
+        that second process, this method runs the watchdog instead of a command.
         """
         if getattr(sys, "frozen", False) or "__compiled__" in globals():
             from failover import freeze_support  # noqa: PLC0415 - importing it always would delay the window
@@ -59,7 +60,10 @@ class _Commands(click.Group):
             raise _in_one_line(error) from None
 
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
-        """Default to the `menu` command when no command is given. The group's only option of its own is --help."""
+        """Parse the arguments, and default to the `menu` command if they name no command.
+
+        The group itself accepts only --help. Any other leading option is passed to `menu`.
+        """
         is_bare = not args or (args[0].startswith("-") and args[0] not in context.help_option_names)
         # `resilient_parsing` is set while a shell asks for tab completions.
         if is_bare and not context.resilient_parsing:
@@ -118,13 +122,14 @@ def _one_line(error: BaseException) -> str:
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
 )
 def main() -> None:
-    """Hexhold: a game of dice and conquest for 2 to 8 players that outlives its host.
+    """Hexhold: a game of dice and conquest for 2 to 8 players. Play continues when the host leaves.
 
     Run demo-game without a command to open the main menu.
 
     Options given without a command apply to `menu`, for example: demo-game --name Ada --size 960x540
     """
     for stream in (sys.stdout, sys.stderr):
-        # A pipe may use a legacy encoding that lacks some of the characters in player names.
+        # Replace unencodable characters instead of raising an error. If the output is piped, its encoding might
+        # not support every character in a player's name.
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="replace")

@@ -43,7 +43,7 @@ def _short_name(context: click.Context, param: click.Parameter, name: str) -> st
     """Truncate a player name to the length limit, and print a notice if it was shortened."""
     if len(name) <= NAME_LENGTH_MAX:
         return name
-    if len(name) > 2 * NAME_LENGTH_MAX:  # probably pasted by mistake
+    if len(name) > 2 * NAME_LENGTH_MAX:  # such a long value was probably pasted by mistake
         raise click.ClickException(f"--name must be at most {NAME_LENGTH_MAX} characters, got {len(name)}")
     short = clean(name, NAME_LENGTH_MAX)
     click.echo(f"Names are limited to {NAME_LENGTH_MAX} characters. Yours was shortened to: {short}", err=True)
@@ -273,7 +273,7 @@ def window_settings(options: dict[str, Any]) -> DisplayOptions:
 def given_name() -> str | None:
     """Return the --name value, or None if the user did not pass that option.
 
-    Without a name from the command line, the window uses the name that the player saved earlier.
+    If the result is None, the window falls back to the player's saved name.
     """
     context = click.get_current_context()
     given = context.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT

@@ -142,7 +142,8 @@ def _player(options: dict[str, Any], member: bytes) -> Player:
 def _print_line(line: str) -> None:
     """Print a line, and ignore the error if standard output is a closed pipe.
 
-    A script may read the ticket from our output and then exit. That must not end the game.
+    A script might read the ticket from the pipe and then exit, which closes the pipe. The game must keep running
+    in that case.
     """
     try:
         click.echo(line)

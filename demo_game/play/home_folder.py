@@ -66,7 +66,7 @@ def _modified_ns(storage: Path) -> int:
 
 
 def remove_game(folder: Path) -> None:
-    """Delete a saved game that cannot be resumed, and its folder too if that leaves the folder empty."""
+    """Delete the storage files of a game that cannot be resumed. Also delete `folder` if it is then empty."""
     with suppress(OSError):  # another program may have the files open; leave them in that case
         for name in _SQLITE_SUFFIXES:
             (folder / f"{STORAGE}{name}").unlink(missing_ok=True)

@@ -3,4 +3,7 @@
 from __future__ import annotations
 
 CAUSE_VERBS = {"handed over": "handed over", "crashed": "crashed", "silent": "timed out"}
-"""Maps `failover.HostChanged.cause` to a verb that describes what the previous host did."""
+"""Maps the cause of a host migration to a verb for display, such as "timed out" in "Ada timed out".
+
+The keys are the values of `failover.HostChanged.cause`.
+"""

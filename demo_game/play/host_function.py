@@ -34,14 +34,14 @@ from demo_game.table.commands import (
 from demo_game.table.table import Phase, Standing, Table, bots_give_up, playing, substitute_bot
 
 SLEEP_GAP_MS = 2_000
-"""Shortest gap between two polls of the game state that counts as an interruption, in milliseconds.
+"""If this many milliseconds pass between two polls of the game state, the host rewinds the turn timer.
 
-The host normally polls every 50 ms, so such a gap means that the computer was asleep or that commits stalled. The
-host then rewinds the turn timer to its value before the gap.
+The host normally polls every 50 ms. A gap this long means that the computer was asleep or that commits stalled.
+The timer is reset to the value that it had before the gap.
 """
 
 Present = Callable[[], frozenset[bytes] | None]
-"""A callback that returns the IDs of the connected members, or None while the member is still opening."""
+"""A callback that returns the IDs of the connected members, or None until `open_member` has finished."""
 IsPaused = Callable[[], bool]
 """A callback that returns True while the local player has paused the bots."""
 
@@ -53,7 +53,7 @@ class Pace:
     bot_delay_ms: int = 700
     """Delay between bot moves, long enough for players to see the dice."""
     unwatched_delay_ms: int = 20
-    """Delay between bot moves once no human is left in the game, so that it finishes quickly."""
+    """Delay between bot moves once only bots are left. The delay is short, so that the game ends quickly."""
     tick_ms: int = 5_000
     """Interval at which the host commits the elapsed turn time to the replicated state.
 
@@ -68,20 +68,26 @@ class Pace:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The host's next action: a command to propose now, or the time at which one becomes due."""
+    """The host's next action: either propose `command` now, or wait until `due_ms`."""
 
     command: Command | None
     due_ms: int | None
-    """Cluster time at which the next command is due if the table does not change, or None if none is scheduled."""
+    """Time at which the next command is due, or None if no command is scheduled.
+
+    The time is on the clock that all members share. Any change to the game state can make this value obsolete.
+    """
 
 
 def plan(table: Table, now_ms: int, pace: Pace, *, gives_up: bool = True) -> Plan:
-    """Decide what the host proposes next: a timeout, a timer tick or a bot move, whichever is due first.
+    """Decide which command the host proposes next, and when.
+
+    The command can end a turn that has timed out, save the turn's elapsed time, or make a bot's move. If several
+    commands are scheduled, the earliest is chosen.
 
     Args:
-        table: The current state.
-        now_ms: Cluster time in milliseconds.
-        pace: The delays for bot moves and timer ticks.
+        table: The current game state.
+        now_ms: The current time in milliseconds, on the clock that all members share.
+        pace: The delay between bot moves, and the interval at which the elapsed time is saved.
         gives_up: Whether the bots concede when one player is certain to win.
     """
     dues: list[tuple[int, Callable[[], Command]]] = []
@@ -104,9 +110,9 @@ def plan(table: Table, now_ms: int, pace: Pace, *, gives_up: bool = True) -> Pla
 
 
 def _is_waited_for(table: Table) -> bool:
-    """Return True if this is a solo game, it is the human player's turn, and that player is connected.
+    """Return True if it is the turn of a connected human player in a solo game.
 
-    In that case no bot moves on the player's behalf, however long the turn lasts.
+    No bot takes over such a turn, however long the player takes.
     """
     seat = table.on_turn
     is_there = seat is not None and seat.is_person and seat.standing is Standing.PLAYING and not seat.away_ms
@@ -114,11 +120,14 @@ def _is_waited_for(table: Table) -> bool:
 
 
 def after_sleep(table: Table, polled_ms: int, now_ms: int) -> Plan | None:
-    """Return a plan that rewinds the turn timer after a long gap between polls, or None otherwise.
+    """Return a plan to rewind the turn timer if the host has not polled the game state for a long time.
 
-    Such a gap occurs when the computer sleeps during a solo game. The player's member is still the host after
-    waking, and the turn timer has kept running. The player could not move during the gap, so the timer is set back
-    to its value at `polled_ms`, the time of the previous poll.
+    `polled_ms` is the time of the previous poll. Returns None if that poll was less than `SLEEP_GAP_MS` ago, or if
+    no time limit is enforced.
+
+    A long gap occurs when the computer sleeps during a solo game. The computer is still the host when it wakes up,
+    and the turn timer has counted the time asleep. The player could not move during that time, so the timer is
+    reset to the value that it had at `polled_ms`.
     """
     if now_ms - polled_ms < SLEEP_GAP_MS or table.enforced_limit_ms is None:
         return None
@@ -144,10 +153,10 @@ def bot_move(table: Table, skill: bots.Skill) -> Command:
 
 
 def watch(table: Table, present: frozenset[bytes]) -> Command | None:
-    """Return a command that corrects the first seat whose connection status is out of date, or None.
+    """Find a seat whose connection status is out of date, and return the command that corrects the status.
 
-    `present` holds the IDs of the connected members. The command is `Away` for a player that has disconnected, and
-    `Back` for one that has reconnected.
+    `present` holds the IDs of the connected members. The command is `Away` if the seat's player has disconnected,
+    and `Back` if the player has reconnected. Returns None if all seats are up to date.
     """
     for seat in table.seats:
         if seat.is_person and seat.member not in present and not seat.away_ms:
@@ -160,13 +169,13 @@ def watch(table: Table, present: frozenset[bytes]) -> Command | None:
 def server(
     pace: Pace, present: Present, is_paused: IsPaused = lambda: False
 ) -> Callable[[failover.Host], Awaitable[None]]:
-    """Return the `serve` function that runs while this member is the host.
+    """Return the function that performs the host's duties, for use as the `serve` argument of `open_member`.
 
     Args:
         pace: The delays for the host's automatic actions.
-        present: Returns the IDs of the connected members.
-        is_paused: Returns True while the local player has paused the game. Pausing works only in a solo game, so
-            that one player cannot keep other players waiting.
+        present: A callback that returns the IDs of the connected members.
+        is_paused: A callback that returns True while the local player has paused the game. Pausing works only in a
+            solo game, so that one player cannot keep other players waiting.
     """
 
     async def serve(host: failover.Host) -> None:
@@ -181,19 +190,25 @@ def server(
 
 
 async def _propose_request(request: failover.Request) -> None:
-    """Propose a player's request unchanged. The state machine checks the move when it applies the command."""
+    """Submit a player's request to the replicated log without validating it.
+
+    The state machine validates the command later, when it applies the log entry.
+    """
     try:
         await request.propose()
     except failover.NotHost:
-        # Either too many proposals are waiting for a quorum, or this member is no longer the host. In the first
-        # case, refuse the request. In the second case, `refuse` raises NotHost too, and the sender retries the
-        # request with the next host.
+        # `propose` raises NotHost in two cases. If too many proposals are still uncommitted, the host is busy and
+        # refuses the request. If this member is no longer the host, `refuse` also raises NotHost. That error is
+        # safe to ignore, because the sender retries the request with the next host.
         with suppress(failover.NotHost):
             request.refuse("the host is busy; try again in a moment")
 
 
 async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaused) -> NoReturn:
-    """Propose timeouts, timer ticks and bot moves as they become due. Canceled when this member stops hosting."""
+    """Run the turn timer and move the bots, by proposing each command when it is due.
+
+    This task is canceled when this member stops being the host.
+    """
     polled_ms, gives_up = int(host.time * 1_000), True
     while True:
         table, now_ms = _table(host), int(host.time * 1_000)
@@ -205,9 +220,10 @@ async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaus
             wait_ms = pace.poll_ms if todo.due_ms is None else min(pace.poll_ms, todo.due_ms - now_ms)
             await trio.sleep(max(1, wait_ms) / 1_000)
         elif not await _try_commit(host, todo.command):
-            # The command was not accepted. Usually a player's move was applied first, and the next iteration makes
-            # a new plan. `GiveUp` can also fail while the game state is unchanged. That means that some member
-            # runs an older version without this command, so the bots stop trying to concede and keep playing.
+            # The command was not accepted. Usually a player's move changed the game state first, and the next
+            # iteration plans again from the new state. If `GiveUp` failed although the state is unchanged, then
+            # some member runs an older version that lacks `GiveUp`. In that case, the bots stop trying to concede
+            # and keep playing.
             gives_up &= not (isinstance(todo.command, GiveUp) and _table(host) is table)
             await trio.sleep(pace.poll_ms / 1_000)
 
@@ -222,12 +238,12 @@ async def _monitor_connections(host: failover.Host, pace: Pace, present: Present
 
 
 async def _try_commit(host: failover.Host, command: Command) -> bool:
-    """Commit a command from the host itself, and return True if the state machine accepted it."""
+    """Commit one of the host's own commands, and return True if the state machine accepted the command."""
     try:
         reply = await host.commit(encode_order(Order(command)))
     except (failover.NotHost, failover.OutcomeUnknown):
-        # Dropping the command is safe. If this member has lost the host role, this task is about to be canceled.
-        # The next host then proposes any command that is still due.
+        # There is no need to retry here. If this member is no longer the host, this task is about to be canceled.
+        # The next host will propose the command again if the game state still calls for it.
         return False
     return not isinstance(decode_reply_untrusted(reply), Refused)
 

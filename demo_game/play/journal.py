@@ -24,7 +24,7 @@ class Journal(Observer):
     def __init__(self, out: TextIO | None = None) -> None:
         self._out = out
         if out is not None and out.seekable():
-            out.write("\n")  # the previous writer may have been killed in the middle of a line
+            out.write("\n")  # start a new line, in case a killed process left the last line incomplete
 
     def __enter__(self) -> Self:
         return self

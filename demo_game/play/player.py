@@ -36,14 +36,15 @@ from demo_game.table.table import Phase, Seat, Standing, Table
 NONCES = 64
 """Number of candidate nonces that a player generates for each game.
 
-A nonce is a player's secret contribution to the game's random seed, which also determines the turn order. In a
-solo game, the player looks for a nonce that lets them move first. This many candidates are enough to find one.
+A nonce is a player's secret contribution to the game's random seed. The seed determines the turn order. In a solo
+game, the program tries the candidates to find a nonce that gives the player the first turn. With this many
+candidates, the search almost always succeeds.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Player:
-    """A player's identity, secret and settings for automatic play."""
+    """A player's identity and random secret, and the settings that apply when the player plays automatically."""
 
     member: bytes
     name: str
@@ -75,12 +76,13 @@ class Player:
             yield hashlib.sha256(self.secret + game.to_bytes(4, "big") + choice).digest()[: luck.NONCE_SIZE]
 
     def ready(self, table: Table) -> Ready:
-        """Return the `Ready` command, which carries the hash of this player's nonce.
+        """Return a `Ready` command that carries the hash of this player's nonce.
 
-        The players reveal their nonces when the game starts. The nonces determine the random seed, and the seed
-        determines the turn order. A solo game has only one nonce, so this method picks a nonce that lets the
-        player move first. Otherwise the bots could take a third of the player's land before the player's first
-        move.
+        A nonce is a player's secret contribution to the game's random seed. The seed determines the turn order.
+
+        In a solo game, this player's nonce alone determines the seed. This method then picks a nonce that gives
+        the player the first turn. Otherwise the bots could capture a third of the player's land before the player
+        has moved.
         """
         place = table.seat_of(self.member, self.number)
         nonces = list(self.nonces(table.game))
@@ -89,10 +91,11 @@ class Player:
         return Ready(luck.nonce_hash(nonces[0], self.member, self.number))
 
     def nonce(self, table: Table) -> bytes | None:
-        """Return the nonce whose hash this player sent in the `Ready` command.
+        """Return this player's nonce, which is their secret contribution to the game's random seed.
 
-        Returns None if the player is not ready. Also returns None if the process has restarted since it sent the
-        hash, because the secret behind that nonce was lost.
+        The nonce matches the hash that the player sent in the `Ready` command. Returns None if the player is not
+        ready. Also returns None if the process has restarted since sending `Ready`, because the nonce is kept only
+        in memory.
         """
         seat = table.seats[table.seat_of(self.member, self.number)]
         for nonce in self.nonces(table.game):
@@ -149,8 +152,8 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
     A request that is in flight at cancellation may still be applied, although the journal has no reply for it.
     """
     journal.write("player", member=player.member.hex(), name=player.name)
-    # The serial number makes each request unique. Start at a random number, so that a restarted player does not
-    # reuse the numbers from before the restart.
+    # Each request carries a serial number that makes the request unique. Start counting at a random value, so that
+    # a restarted process does not reuse earlier serial numbers.
     serial = secrets.randbits(48)
     replied_at = trio.current_time()
     while True:
@@ -166,7 +169,7 @@ async def play(member: failover.Member, player: Player, journal: Journal) -> Non
         if not isinstance(command, Back):
             await trio.sleep(player.pause_s(command))
             if next_request(_table(member), player) != command:
-                continue  # the table changed during the delay, so the command is stale
+                continue  # the game state changed during the delay, so choose the command again
         serial += 1
         accepted = await send_order(member, Order(command, player.number, serial), journal)
         replied_at = trio.current_time()
@@ -196,9 +199,10 @@ async def send_order(member: failover.Member, order: Order, journal: Journal) ->
 
 
 async def _until_changed(member: failover.Member, table: Table, at_most_s: float) -> None:
-    """Wait up to `at_most_s` seconds for this member's copy of the table to differ from `table`.
+    """Wait up to `at_most_s` seconds for this member's game state to differ from `table`.
 
-    The host's reply to a request can arrive before this member has applied the resulting log entry.
+    Call this after a request was accepted. The host's reply can arrive before this member has applied the request,
+    so the local state might still be out of date.
     """
     with trio.move_on_after(at_most_s):
         while member.state is table:  # noqa: ASYNC110 - no event signals a new view

@@ -1,7 +1,7 @@
 """Records the current game in memory, so that a replay can be saved at any time.
 
-Entries are applied on the member's thread, while the window requests replays from its own thread. Replays are
-immutable and are copied out under a briefly held lock.
+Two threads use the recording. The thread that applies log entries appends to it, and the window's thread reads it.
+A reader holds the lock only long enough to copy the recording into an immutable `Replay`.
 """
 
 from __future__ import annotations
@@ -39,11 +39,11 @@ The library accepts commands of up to 65,536 bytes, so the recorder has to check
 
 @dataclass(slots=True)
 class _Recording:
-    """The entries and hash chain recorded so far for one game."""
+    """The recording of one game so far: its log entries and their checksums."""
 
     start: Table
     last: Table
-    """The table after the last recorded entry."""
+    """The game state after the last recorded entry."""
     chain: bytes
     claims: list[Claim]
     entries: list[Entry] = field(default_factory=list)
@@ -96,10 +96,10 @@ class GameRecorder(Observer):
             recording.orders_size, recording.chain, recording.last = size, chain, applied.after
 
     def restored(self, table: Table) -> None:
-        """Discard the current recording, because a snapshot has replaced the game state with `table`.
+        """Discard the current recording, because the game state was replaced by a snapshot.
 
-        If `table` is in the lobby, recording resumes when the next game starts. Otherwise a new recording begins
-        immediately.
+        `table` is the new state. If its game has already started, a new recording begins immediately. If the
+        players are still in the lobby, recording resumes when the next game starts.
         """
         recording = None if table.phase is Phase.LOBBY else _recording(table)
         with self._lock:

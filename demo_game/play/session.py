@@ -43,9 +43,9 @@ INVITE_USES = 64
 The number is high enough that all players and spectators can join with the same ticket or code.
 """
 CODE_VALID_S = 86_400.0
-"""Seconds for which a headless host's short code stays valid.
+"""Lifetime of a headless host's short code, in seconds.
 
-The code lasts as long as the ticket does, because a headless host has no user who could request a new code.
+The lifetime is as long as a ticket's, because a headless host has no interface for requesting a new code.
 """
 
 
@@ -83,8 +83,8 @@ async def open_session(
 
     Args:
         config: The session's settings.
-        agreement: Collects the hashes of the game state that the other members broadcast, and compares them with
-            this member's hashes. Even if `agreement` is None, this member broadcasts its own hashes.
+        agreement: The object that compares this member's hashes of the game state with the other members' hashes.
+            Pass one in order to display the result. The hashes are exchanged even if this argument is None.
     """
     config.data.mkdir(parents=True, exist_ok=True)
     agreement = agreement or Agreement()
@@ -120,7 +120,7 @@ async def open_session(
 async def _exchange_digests(member: failover.Member, agreement: Agreement) -> None:
     """Exchange hashes of the game state with the other members until this member closes.
 
-    This task suppresses the `Closed` exception, because other tasks already report why the member closed.
+    When the member closes, this task returns without raising `Closed`. Other tasks report the reason for closing.
     """
     with suppress(failover.Closed):
         while True:
@@ -204,16 +204,17 @@ async def headless(
     Args:
         config: The session's settings.
         player_of: A function that takes the member ID and returns the automatic player.
-        setup_commands: Commands that set the options and add bots. They are sent only if this session creates the
-            game, as soon as the player has a seat.
-        output: A function that prints one line of the joining instructions. The first line is `Ticket: ...`. Pass
-            None to print nothing.
+        setup_commands: Commands that set the options and add bots. If this session creates the game, it sends the
+            commands as soon as the player has a seat. Otherwise they are ignored.
+        output: A function that is called with each line of the joining instructions. The first line is `Ticket:
+            ...`. Pass None to print nothing.
     """
 
     async def work() -> None:
         async with open_session(config) as member, trio.open_nursery() as nursery:
             nursery.start_soon(report_events, member, config.journal)
-            # Catch up with the host first, so that a returning player sees the current table and not an empty one.
+            # Wait until this member has caught up with the host. Otherwise a returning player would start from an
+            # empty game state.
             await member.read_barrier()
             if config.create:
                 ticket = await member.invite(uses=INVITE_USES)

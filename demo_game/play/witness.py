@@ -62,8 +62,8 @@ async def witness(config: WitnessConfig, output: Printer) -> None:
 async def _run_once(config: WitnessConfig, output: Printer) -> bool:
     """Run the witness until it stops, and return True if it must be reopened.
 
-    Players who have lost their quorum can force the game to continue without the missing members. If the witness
-    was one of the missing members, it stops and must be reopened to rejoin the game.
+    If too many members are unreachable, the remaining players can force the game to continue without them. A
+    witness that was excluded in this way stops with `Superseded`. It must then be reopened to rejoin the game.
     """
     async with (
         failover.open_witness(
@@ -85,7 +85,10 @@ async def _run_once(config: WitnessConfig, output: Printer) -> bool:
 
 
 async def _until_stopped(opened: failover.Witness, output: Printer) -> BaseException | None:
-    """Wait for the witness to stop. Return the error that stopped it, or None if the players removed it."""
+    """Wait for the witness to stop, and return the error that caused the stop.
+
+    Returns None if there was no error, for example because the players removed the witness from the cluster.
+    """
     async for event in opened.events():
         if isinstance(event, failover.MemberLeft) and event.member == opened.id:
             output("The players removed this witness. Exiting.")
@@ -96,10 +99,10 @@ async def _until_stopped(opened: failover.Witness, output: Printer) -> BaseExcep
 
 
 async def _report_voting(opened: failover.Witness, output: Printer) -> NoReturn:
-    """Print a message whenever the witness becomes a voter or stops being one.
+    """Print a message whenever the witness gains or loses its vote in host elections.
 
-    The witness is a voter only while the cluster needs an extra vote. The need depends on how many players are
-    voters.
+    The cluster gives the witness a vote only while an extra vote is needed. Whether one is needed depends on the
+    number of voting players.
     """
     voted = False
     while True:

@@ -33,15 +33,16 @@ MAGIC: Final = b"Hexhold replay\n"
 VERSION: Final = 2
 """Version of the file format. Files in older versions can still be read.
 
-Version 1 lacks the fields that were later appended to the stored classes (see `LATER` in `coding`).
+Version 2 appended fields to some of the stored dataclasses. The `coding` module explains how such fields are
+encoded.
 """
 ENTRIES_MAX: Final = 50_000
 FILE_SIZE_MAX: Final = 16 * 2**20
 DIGEST_EVERY: Final = 8
-"""Number of log entries between two digests of the game state.
+"""A replay stores a hash of the game state (a digest) once per this many log entries.
 
-Not every entry gets a digest, because computing one encodes the whole state, which takes about 50 microseconds.
-The entries are chosen by log index, so all members pick the same ones.
+Hashing after every entry would be slow, because encoding the whole state takes about 50 microseconds. The log
+index determines which entries get a digest, so all members hash the same states.
 """
 DIGEST_SIZE: Final = 16
 LINK_SIZE: Final = 8
@@ -83,9 +84,12 @@ class Claim:
     """
 
     link: bytes
-    """The first 8 bytes of the hash chain up to and including this entry."""
+    """The first 8 bytes of a running hash over the replay, up to and including this entry."""
     digest: bytes = b""
-    """The 16-byte digest of the game state after this entry, or empty if the entry does not get a digest."""
+    """The 16-byte hash of the game state after this entry.
+
+    Only some entries have such a hash; see `is_digest_due`. For all other entries, this field is empty.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +113,7 @@ class Replay:
     digest: bytes
     """The digest of the final game state."""
     seal: bytes
-    """The checksum of the whole replay: the last hash of a hash chain over all the other fields."""
+    """The checksum of the whole replay. It is the final value of a running hash over all the other fields."""
 
     def save(self, path: Path) -> None:
         """Write the replay to `path` atomically, replacing any existing file.
@@ -201,7 +205,7 @@ _INVALID_STATE_ERRORS = (ArithmeticError, AssertionError, LookupError, ValueErro
 
 
 def digest_untrusted(table: Table) -> bytes:
-    """Return the digest of a game state that was computed from an untrusted replay.
+    """Return the hash of a game state. The state may come from an untrusted replay.
 
     Raises:
         BadReplay: If the state contains a number that is too large to encode.
@@ -247,7 +251,10 @@ class _End:
 def finish_chain(
     chain: bytes, names: tuple[str, ...], digest: bytes, *, is_cut: bool, version: int = VERSION
 ) -> bytes:
-    """Add a replay's summary fields to the hash chain, and return the value for `Replay.seal`."""
+    """Finish the hash chain, and return the checksum of the whole replay (`Replay.seal`).
+
+    This last step hashes the player names, the final state's digest, the truncation flag and the format version.
+    """
     return hashlib.sha256(chain + encode(_End(version, names, is_cut, digest))).digest()
 
 

@@ -66,9 +66,9 @@ class Comparison:
     """The result of comparing two replays."""
 
     common: int
-    """Number of log entries on which the two replays agree, including the resulting game state."""
+    """Number of log entries that are identical in both replays and lead to identical game states."""
     problem: str
-    """Why the replays are not the same game, or "" if they are."""
+    """The reason why the replays do not match, or "" if they record the same game."""
 
 
 class _Mismatch(Exception):
