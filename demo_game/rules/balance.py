@@ -31,10 +31,10 @@ class Tally:
     """Number of games that ended by reaching the round limit."""
 
     def share(self, seat: int) -> float:
-        """Return a seat's win rate relative to a fair share of the wins.
+        """Return a seat's win rate divided by the rate that it would have if all seats won equally often.
 
-        With four seats, for example, a seat that wins 25% of the games scores 1.0. The game counts as balanced if
-        no seat scores more than 1.6.
+        With four seats, for example, the result is 1.0 for a seat that wins 25% of the games. The game counts as
+        balanced if the result is at most 1.6 for every seat.
         """
         return self.by_seat[seat] * len(self.by_seat) / self.games
 
@@ -83,13 +83,14 @@ def measure(
 ) -> Tally:
     """Simulate games between bots and tally the results.
 
-    After each game, every bot moves one seat along, so that each skill level plays from every seat.
+    The bots rotate by one seat after each game, so that each skill level plays in every seat.
 
     Args:
         games: Number of games. Thousands are needed for reliable percentages.
         size: The map to play on.
         skills: The skill level of each bot, for 2 to 8 bots.
-        first: The number of the first game. Each game's random seed is derived from its number.
+        first: The games are numbered consecutively, starting at this value. Each game's random seed is derived
+            from its number.
         extra: How many more starting dice each seat gets than the seat before it. None selects the value from
             `rules.compensation`.
         rounds: The round limit.

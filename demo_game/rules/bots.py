@@ -19,7 +19,7 @@ CERTAIN = 10_000
 EASY_ATTACKS_MAX = 3
 """Maximum number of attacks that the easy bot makes per turn.
 
-With a limit of four, the bot would be too strong: it would win half of its games against beginners.
+Allowing four attacks would make the bot too strong: it would win half of its games against beginners.
 """
 
 
@@ -124,7 +124,7 @@ class _Analysis:
     def expected_value(self, attack: Attack) -> int:
         """Return an attack's expected value, as an integer score.
 
-        A score of 1,000,000 is worth as much as a certain gain of one reinforcement die per turn.
+        For scale, an attack that is sure to earn one extra die per turn gets 1,000,000 points for that gain.
         """
         position, seat = self.position, self.position.seat
         own, foe_dice = position.dice[attack.source], position.dice[attack.target]
@@ -139,21 +139,22 @@ class _Analysis:
         if position.owners.count(foe) == 1:
             gain += 120
         if own == DICE_MAX:
-            gain += 60  # the attacker already has the maximum number of dice, so waiting gains nothing
+            gain += 60  # the territory cannot hold more dice, so there is no reason to postpone the attack
         won = gain - self.exposure(attack.target, own - 1, {attack.source})
         lost = -12 * (own - 1)
         left_open = self.exposure(attack.source, 1, {attack.target}) - self.exposure(attack.source, own, set())
         return odds * won + (CERTAIN - odds) * lost - CERTAIN * max(0, left_open) // 2
 
     def exposure(self, territory: int, dice: int, without: set[int]) -> int:
-        """Return a score for the risk that the strongest adjacent enemy captures a territory.
+        """Return a risk score for losing a territory to the adjacent enemy with the most dice.
 
-        The score is the probability of the capture times the cost of the loss, which grows with `dice`.
+        The score is the probability of losing the territory, multiplied by the cost of that loss. The more dice
+        the territory holds, the higher the cost.
 
         Args:
             territory: The territory at risk.
-            dice: The number of dice to assume on the territory.
-            without: Adjacent territories to ignore.
+            dice: The number of dice that the territory is assumed to hold.
+            without: Adjacent territories that do not count as threats.
         """
         position = self.position
         foes = [

@@ -43,10 +43,10 @@ _Coder = tuple[_Write, _Read]
 
 _COUNT = struct.Struct(">H")
 _EXTENSION_MARKER = 0xFF
-"""The first byte of an encoding in the extended format.
+"""The byte that marks the start of a value in the extended format.
 
-The extended format includes the fields that were added to a class after its first release; see the module
-docstring. An encoding in the class's original format never starts with this byte.
+The extended format also stores the fields that were added to a class after its first release; see the module
+docstring. A value in the original format never starts with this byte, so the decoder can tell the formats apart.
 """
 
 
@@ -91,7 +91,7 @@ def decode_untrusted(kind: type[T], data: bytes) -> T:
 
 
 def _coder_of(kind: Any) -> _Coder:
-    return _coder(kind)  # `kind` is typed as Any because mypy does not accept a class as a hashable cache key.
+    return _coder(kind)  # this wrapper takes Any because mypy rejects a class as an argument to a cached function
 
 
 @cache

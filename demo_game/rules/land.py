@@ -45,14 +45,14 @@ SIZES: Final = (SMALL, STANDARD, LARGE, RING, CONTINENTS, ISLANDS)
 _CELLS_MIN, _CELLS_MAX = 6, 13
 """Minimum and maximum size of a territory, in cells.
 
-Each territory is given a random target size between 9 cells and the maximum. A territory can run out of free cells
-before it reaches its target. If it is still smaller than the minimum at that point, it is discarded.
+Each territory grows toward a random target size, from 9 cells up to the maximum. Growth stops early if no adjacent
+cell is free. A territory that ends up below the minimum size is discarded.
 """
 _OVAL, _LAKE = 112, 26
-"""Maximum and minimum distance of land from the center of the map, in the units of `_off_centre`.
+"""Limits on how far land may be from the center of the map, as measured by `_off_centre`.
 
-The maximum, `_OVAL`, applies to every map. The minimum, `_LAKE`, applies only to the ring map, where it leaves a
-lake in the middle.
+`_OVAL` is the upper limit, and applies to every map. `_LAKE` is the lower limit, and applies only to the ring map.
+The lower limit creates that map's central lake.
 """
 _ISLAND_LAYOUTS: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
     "continents": (((25, 50), (75, 50)), ((25, 36), (75, 64)), ((25, 64), (75, 36))),
@@ -61,16 +61,16 @@ _ISLAND_LAYOUTS: Final[dict[str, tuple[tuple[tuple[int, int], ...], ...]]] = {
         ((18, 28), (26, 74), (50, 22), (58, 80), (82, 50)),
     ),
 }
-"""The possible island layouts for each map type, of which one is picked at random.
+"""The possible island layouts for each map type. The generator picks one layout at random.
 
-A layout lists the center of each island, in percent of the map's width and height.
+A layout lists the (x, y) center of each island, as percentages of the map's width and height.
 """
 _CHANNEL = 15
 """Width of the sea between two islands, in eighths of a cell's width."""
 _BRIDGES_MAX = {"continents": 3, "islands": 1}
 """Maximum number of bridges between any two islands, by map type."""
 _DIRECTIONS = ((0, -1), (0, 1), (-1, -1), (-1, 0), (1, -1), (1, 0))
-"""The (row, column) offsets of the six neighbors of a cell in an even row."""
+"""The (row, column) offsets from a cell to its six neighbors. These values apply to even-numbered rows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,7 @@ class _Island:
 
     open_cells: set[int]
     middle: tuple[int, int]
-    """The (x, y) of the island's center, in half cells: twice its column and twice its row."""
+    """The position of the island's center, as (2 * column, 2 * row)."""
     start: int
     """The cell from which the island's first territory grows."""
     territories: int
@@ -148,7 +148,7 @@ def _attempt(draws: Draws, size: Size) -> list[int] | None:
             grown = _territory(draws, around, open_cells, start)
             open_cells.difference_update(grown)
             if len(grown) < _CELLS_MIN:
-                continue  # the territory is too small to display its dice, so its cells become a lake
+                continue  # too small to display its dice, so discard the territory and leave its cells as water
             for cell in grown:
                 cells[cell] = territory
                 shore.extend(around[cell])
@@ -194,10 +194,11 @@ def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
     squares = [(x - a) ** 2 + (y - b) ** 2 for a, b in spots]
     nearest = squares.index(min(squares))
     for other, square in enumerate(squares):
-        # The sea between two islands is a strip along the line halfway between their centers. If a cell is at
-        # distances a and b from the centers, and the centers are d apart, the cell's distance from that line is
-        # (b^2 - a^2) / 2d. The cell is sea if this distance is less than `_CHANNEL` / 2. The comparison below is
-        # squared to avoid a square root.
+        # Two islands are separated by a strip of sea that is `_CHANNEL` wide. The strip follows the perpendicular
+        # bisector of the islands' centers. Let a and b be the cell's distances from the two centers, and d the
+        # distance between the centers. The cell's distance from the bisector is then (b^2 - a^2) / 2d. The cell is
+        # sea if this distance is less than half the strip's width. Both sides of the comparison are squared to
+        # avoid a square root.
         apart = sum((p - q) ** 2 for p, q in zip(spots[nearest], spots[other], strict=True))
         if other != nearest and (square - squares[nearest]) ** 2 < _CHANNEL**2 * apart:
             return -1
@@ -205,7 +206,7 @@ def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
 
 
 def _spot(column: int, row: int) -> tuple[int, int]:
-    """Return the (x, y) of a cell's center, in units that make a cell 8 wide and rows 7 apart."""
+    """Return the (x, y) coordinates of a cell's center. Columns are 8 units apart, and rows are 7 units apart."""
     return 8 * column + 4 * (row % 2), 7 * row
 
 
@@ -238,8 +239,9 @@ def _territory(draws: Draws, around: list[tuple[int, ...]], open_cells: set[int]
 def _off_centre(size: Size, cell: int, middle: tuple[int, int] | None = None) -> int:
     """Return a cell's squared distance from the center of the map, or from `middle` if given.
 
-    The result is scaled so that it is about 100 at the edge of the map. Land grows only where the result is below
-    a limit. This keeps land out of the grid's corners, so the map looks like an oval instead of a box.
+    The result is scaled to be about 100 at the edge of the map. The generator allows land only on cells whose
+    result is at most `_OVAL`. The grid's corners exceed that limit, so the map looks like an oval instead of a
+    box.
     """
     row, column = divmod(cell, size.width)
     x, y = middle or (size.width - 1, size.height - 1)
@@ -274,7 +276,7 @@ def _build_land(size: Size, cells: list[int]) -> Land | None:
 
 
 def _has_lake(size: Size, cells: list[int]) -> bool:
-    """Return True if land completely encloses the center of the map."""
+    """Return True if the map has a central lake: no path over water leads from its center to its edge."""
     water = [size.height // 2 * size.width + size.width // 2]
     seen = set(water)
     for cell in water:  # breadth-first search: the list grows during iteration

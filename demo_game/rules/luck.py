@@ -1,13 +1,12 @@
 """Deterministic dice rolls that cannot be rerolled.
 
-Each random value is a hash of the game's seed and a key. The key consists of the value's purpose, the turn number
-and two counters, `k` and `j`. A roll therefore does not depend on how many values were generated before it.
-Retried, refused or reordered commands cannot affect later rolls, and a new host computes the same rolls as the old
-host.
+Each random value is a hash of the game's seed and a key. The key consists of a label such as "attack", the turn
+number and two counters. A roll therefore does not depend on how many values were generated before it. Retried,
+refused or reordered commands cannot affect later rolls. A new host computes the same rolls as the old host.
 
 The seed comes from a commit-reveal scheme. Each player picks a secret random value, called a nonce, and publishes
-its hash. Only then do the players reveal their nonces, which are combined into the seed. No player knows the other
-nonces when picking their own, so no player can choose the seed.
+its hash. Once the hashes are published, the players reveal their nonces, which are combined into the seed. Each
+player must pick a nonce without knowing the other nonces, so no player can choose the seed.
 
 Every member knows the seed. A modified client can therefore predict the rolls, but cannot change them.
 """
@@ -50,7 +49,10 @@ def roll(seed: bytes, purpose: str, turn: int, k: int, count: int) -> bytes:
 
 
 def below(limit: int, seed: bytes, purpose: str, turn: int, k: int) -> int:
-    """Return a pseudorandom integer in `range(limit)`. The modulo bias is below 2^-240 for small limits."""
+    """Return a pseudorandom integer in `range(limit)`.
+
+    The result is a 256-bit hash modulo `limit`. For a small `limit`, the resulting bias is less than 2^-240.
+    """
     return int.from_bytes(draw(seed, purpose, turn, k), "big") % limit
 
 
@@ -90,8 +92,9 @@ def seed_of(nonces: list[bytes], game: int) -> bytes:
 class Draws:
     """A pseudorandom number generator that produces a sequence of values from a seed.
 
-    Each value depends on how many values came before it. That is safe for the map and the starting position,
-    because each is generated all at once. Dice rolls do not use this class.
+    Each value depends on its position in the sequence, so all members must draw the values in the same order. The
+    map and the starting position meet this requirement, because each is generated in a single call. Dice rolls do
+    not use this class.
     """
 
     seed: bytes

@@ -1,11 +1,14 @@
 """The rules of Hexhold: positions, moves, outcomes and text notation.
 
-Positions are immutable, and a move returns a new one. Nothing here reads a clock or uses the network, and all
-randomness comes from `luck`.
+Positions are immutable, so applying a move returns a new position. This module does not read a clock or use the
+network. All randomness comes from the `luck` module.
 
-An attack rolls all dice of one territory against all dice of an adjacent enemy territory, and the attacker needs
-the strictly higher sum. At the end of a turn, the player gets one die for each territory in their largest
-connected region. The last player on the map wins, or the player with the most territories after the final round.
+A territory can attack an adjacent enemy territory. Both territories roll all their dice, and the attacker wins
+only with a strictly higher sum. At the end of a turn, the player gets one die for each territory in their largest
+connected region.
+
+The last player left on the map wins. If several players survive the final round, the player with the most
+territories wins.
 """
 
 from __future__ import annotations
@@ -139,7 +142,7 @@ class Position:
 
     @property
     def seal(self) -> bytes:
-        """A 4-byte fingerprint of the next attack's roll that does not reveal the dice."""
+        """A 4-byte hash that identifies the next attack's dice roll without revealing the numbers rolled."""
         return luck.seal(self.seed, self.turn, self.attacks)
 
 

@@ -36,7 +36,10 @@ class Display(Protocol):
         """Redraw the current state. Called about every 50 ms."""
 
     def take_screenshot(self, name: str) -> None:
-        """Take a screenshot if recording is enabled. `name` is `lobby`, `board`, `banner` or `over`."""
+        """Take a screenshot if the showcase was started with --record.
+
+        `name` identifies the screen: `lobby`, `board`, `banner` (after a host migration) or `over` (game over).
+        """
 
 
 class TextDisplay:
@@ -86,7 +89,7 @@ class TextDisplay:
         """Do nothing: the text display takes no screenshots."""
 
     def show(self) -> None:
-        """Redraw the live board, if there is one."""
+        """Redraw the board in the terminal. Does nothing if the output is not a terminal."""
         if self._live is None:
             return
         players, (width, height) = self._players, self._console.size

@@ -45,7 +45,10 @@ class Failover:
     source: str
     target: str
     gap_ms: float
-    """How long the game was unavailable, in milliseconds; see `verdict.gap_ms`."""
+    """How long the game was unavailable during the migration, in milliseconds.
+
+    The function `verdict.gap_ms` defines when this downtime starts and ends.
+    """
 
 
 @dataclass(slots=True)
@@ -57,7 +60,10 @@ class Figures:
     replayed: bool = False
     """Whether a local replay of all commands produced the same state digests as the players reported."""
     folder: Path | None = None
-    """The folder with the players' data, if it was kept because of --keep or a failure."""
+    """The folder with the players' data, or None if it was deleted.
+
+    The folder is kept if the user passed --keep or the run failed.
+    """
     complaints: list[str] = field(default_factory=list)
     """Descriptions of everything that went wrong. Empty if the run succeeded."""
 
@@ -87,10 +93,10 @@ class Figures:
 
 
 def gap_at(failovers: Sequence[Failover], departure: Departure, part: float) -> float | None:
-    """Return a quantile of the downtimes that one kind of host departure caused, in milliseconds.
+    """Return a quantile of the host migration downtimes, in milliseconds.
 
-    `part` selects the quantile: 0.5 is the median and 1 is the maximum. Returns None if `failovers` contains no
-    departure of that kind.
+    `part` selects the quantile: 0.5 is the median and 1 is the maximum. Only migrations in which the host was
+    taken down in the way given by `departure` are counted. Returns None if there are no such migrations.
     """
     gaps = sorted(each.gap_ms for each in failovers if each.departure is departure)
     return round(gaps[max(0, math.ceil(part * len(gaps)) - 1)], 1) if gaps else None
@@ -99,8 +105,8 @@ def gap_at(failovers: Sequence[Failover], departure: Departure, part: float) -> 
 class RunningFigures:
     """Live statistics for a running showcase.
 
-    The number of moves is updated as new journal records arrive. The verdict on the journals' consistency is
-    recomputed from all records every `VERDICT_INTERVAL_S` seconds.
+    The number of moves is updated as new journal records arrive. Every `VERDICT_INTERVAL_S` seconds, all records
+    are checked for consistency, and the result is stored in `verdict`.
     """
 
     def __init__(self) -> None:
@@ -128,10 +134,9 @@ class RunningFigures:
 def settled(records: Mapping[str, list[Record]], polled_at: float) -> dict[str, list[Record]]:
     """Return the journal records, leaving out any reply that was recorded after `polled_at`.
 
-    A request counts as lost if one journal has its reply but no journal has its log entry. The caller reads the
-    journals one after another, starting at `polled_at`. For a request that completes during the reading, the
-    caller could see the reply but miss the log entry. Leaving out such replies prevents a false report of a lost
-    request.
+    `polled_at` is the time at which the caller began to read the journals, one after another. If a request
+    completes after that time, the caller might read its reply but miss its log entry. A reply without a log entry
+    counts as a lost request. Leaving out the late replies prevents this false alarm.
     """
     return {
         name: [record for record in of_player if record["kind"] != "answer" or record["time"] <= polled_at]

@@ -50,7 +50,10 @@ class Area:
 
 @dataclass(frozen=True, slots=True)
 class Speed:
-    """The pace of the showcase's games. The defaults are fast; a showcase with windows uses slower values."""
+    """The pace of the showcase's games.
+
+    The defaults give fast games. A showcase with windows slows the games down, so that viewers can follow them.
+    """
 
     pace_s: float = 0.05
     linger_s: float = 0.0
@@ -74,7 +77,7 @@ class _Process:
     rest: str = ""
     """An incomplete last line of the journal, buffered until the rest is written."""
     applied_index: int = 0
-    """Index of the last log entry that the current process applied."""
+    """Index of the last log entry that this player has applied since its process last started."""
 
 
 def _resume(process: _Process) -> None:
@@ -103,7 +106,7 @@ class Players:
     """The `time.monotonic` time by which the whole showcase must finish."""
     speed: Speed = field(default_factory=Speed)
     areas: tuple[Area, ...] = ()
-    """Window areas for the first players. The remaining players run headless."""
+    """The position and size of each player window, in player order. Players without an entry run headless."""
     stop: threading.Event = field(default_factory=threading.Event)
     """Set this event to end the showcase early."""
     timeout_factor: int = 1
@@ -113,19 +116,19 @@ class Players:
     records: dict[str, list[Record]] = field(default_factory=dict)
     """The journal records read so far, by player name."""
     _machine: Hexhold = field(default_factory=Hexhold)
-    """The local state machine that replays the journaled entries."""
+    """The showcase's own copy of the game. The log entries from the players' journals are applied to it."""
     index: int = 0
     """Index of the last log entry that was applied to the showcase's own copy of the game."""
     time_ms: int = 0
     _term: int = 0
     _digests: dict[int, dict[str, str]] = field(default_factory=dict)
-    """The digests that the players reported, by log index and then by player name."""
+    """The hashes of the game state that the players reported, by log index and then by player name."""
     _processes: dict[str, _Process] = field(default_factory=dict)
     _names: dict[str, str] = field(default_factory=dict)
     """Maps member IDs (in hex) to player names."""
 
     def start(self, show: Callable[[], None] = lambda: None) -> None:
-        """Start the first host, wait for its ticket, and start the other players with that ticket."""
+        """Start the player that creates the game, wait for its ticket, and let the other players join."""
         options = ["--players", str(self.count), "--map", self.size, "--turn", "10"]
         self._start_player(NAMES[0], ["host", *options, "--rounds", str(self.speed.rounds)])
         founder = self.records[NAMES[0]]
@@ -137,8 +140,8 @@ class Players:
         )
         for name in NAMES[1 : self.count]:
             self._start_player(name, ["join", "-"], ticket)
-            # Open the windows one at a time, because the CPU load of opening them all could cause a host
-            # migration.
+            # Open the windows one at a time. Opening them all at once could overload the CPU and trigger an
+            # unplanned host migration.
             if self.areas:
                 timeout_message = f"{name}'s window did not open in time"
                 self.wait_for(lambda name=name: self.applied_index(name) or None, 30.0, timeout_message, show)  # type: ignore[misc]
@@ -273,7 +276,7 @@ class Players:
     # --- reading the journals ------------------------------------------------------------
 
     def poll(self) -> None:
-        """Read the new records from every journal and replay their entries."""
+        """Read the new records from every journal, and update the showcase's own copy of the game."""
         self.polled_at = time.perf_counter()
         for process in self._processes.values():
             if process.lines is None and process.report.exists():
@@ -313,7 +316,10 @@ class Players:
         return self._machine.view()
 
     def replay_agrees(self) -> bool:
-        """Replay all log entries from the start, and return True if the state digests match the players' own."""
+        """Apply all log entries to a new state machine, and compare its state hashes with the players' hashes.
+
+        Returns True if at least one hash was compared and all compared hashes match.
+        """
         entries = {
             r["index"]: applied(r) for name in self.records for r in self.records[name] if r["kind"] == "applied"
         }
@@ -367,11 +373,12 @@ class Players:
     def wait_for(
         self, seen: Callable[[], T | None], at_most_s: float, or_else: str, show: Callable[[], None] = lambda: None
     ) -> T:
-        """Poll the journals until `seen` returns a value other than None, and return that value.
+        """Poll the journals until the callback `seen` returns a value other than None, and return that value.
+
+        `or_else` is the error message for a timeout.
 
         Raises:
-            ShowcaseFailed: If the wait times out, a player exits unexpectedly or the showcase is stopped. For a
-                timeout, the exception's message is `or_else`.
+            ShowcaseFailed: If the wait times out, a player exits unexpectedly or the showcase is stopped.
         """
         deadline = min(self.deadline, time.monotonic() + at_most_s * self.timeout_factor)
         while True:
@@ -388,7 +395,10 @@ class Players:
             time.sleep(0.05)
 
     def pause(self, seconds: float, show: Callable[[], None], kill_now: threading.Event | None = None) -> None:
-        """Wait for `seconds` while the game keeps running. Return early if the `kill_now` event is set."""
+        """Wait for the given number of seconds, while still polling the journals and updating the display.
+
+        Returns early if the `kill_now` event is set.
+        """
         until = time.monotonic() + seconds
         timeout_message = "the showcase exceeded its time limit"
 

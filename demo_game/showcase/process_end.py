@@ -1,6 +1,7 @@
 """Cross-platform helpers for starting and stopping the showcase's player processes.
 
-A process must be started in the right way, or it cannot be killed or asked to quit reliably later.
+On Windows, stopping a process reliably depends on how it was started. The process needs its own process group, and
+must bypass the virtual environment's launcher.
 """
 
 from __future__ import annotations
@@ -11,11 +12,13 @@ import sys
 
 
 def interpreter() -> str:
-    """Return the Python executable for player processes. Run it with the variables of `interpreter_environment`.
+    """Return the path of the Python executable for player processes.
+
+    Start the executable with the environment variables from `interpreter_environment`.
 
     In a virtual environment on Windows, `sys.executable` is a launcher that runs the real interpreter as a child
-    process. If the launcher is killed, the child lives on for a moment, still acting as the host and holding its
-    storage file open. The launcher is therefore bypassed, as `multiprocessing` also does.
+    process. If the launcher is killed, the child briefly keeps acting as the host and keeps its storage file open.
+    This function therefore returns the real interpreter. `multiprocessing` uses the same workaround.
     """
     return str(getattr(sys, "_base_executable", sys.executable)) if sys.platform == "win32" else sys.executable
 

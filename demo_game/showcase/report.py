@@ -46,8 +46,7 @@ def report(shows: Sequence[tuple[str, Check]]) -> tuple[str, bool]:
     """Run all checks. Return the report text and whether every check passed.
 
     Args:
-        shows: Additional checks that each run the showcase, as (name, check) pairs. They run after the system
-            checks.
+        shows: Checks to run after the system checks, as (name, check) pairs. Each of them runs the showcase once.
     """
     checks = (("clock", clock), ("storage", storage), ("sockets, IPv4", ipv4), ("sockets, IPv6", ipv6), *shows)
     results = [run_check(name, check) for name, check in checks]
@@ -66,7 +65,7 @@ def run_check(name: str, check: Check) -> tuple[str, bool]:
 def redact(message: str) -> str:
     """Redact user names, host names, home and temporary paths, addresses and secrets from a message."""
     private = [str(Path.home()), tempfile.gettempdir(), socket.gethostname()]
-    with suppress(OSError, KeyError, ImportError):  # the account may have no user name
+    with suppress(OSError, KeyError, ImportError):  # raised if the user name cannot be determined
         private.append(getpass.getuser())
     for each in sorted(private, key=len, reverse=True):
         if len(each) > 1:
@@ -88,7 +87,7 @@ def about() -> tuple[str, ...]:
 
 
 def clock() -> str:
-    """Measure the clock's resolution, and how long a 1 ms sleep really takes on a member's thread."""
+    """Measure the clock's resolution and the actual duration of a 1 ms sleep in a member's event loop."""
     now = failover.Surroundings().clock
     readings = [now() for _ in range(20_000)]
     steps = [later - earlier for earlier, later in pairwise(readings) if later > earlier]
@@ -137,7 +136,7 @@ def _measure_connection(address: str) -> str:
 
 
 def show(run: Callable[[], Figures]) -> Check:
-    """Wrap a showcase run as a check that fails if the run reports any problem."""
+    """Return a check that runs the showcase by calling `run`. The check fails if the showcase finds a problem."""
 
     def check() -> str:
         figures = run()

@@ -45,7 +45,10 @@ _OVER_S_MAX = 60.0
 """Maximum number of seconds to wait for the game to end, when recording the final screenshot."""
 _WATCHED = Speed(pace_s=0.5, linger_s=2.0)
 _RECORDED = Speed(pace_s=0.4, linger_s=2.5, rounds=6)
-"""The pace of play with --record. The round limit is low, so that the game ends in time for a screenshot."""
+"""The pace of play when --record is given.
+
+Games have few rounds, so that one ends soon enough for a screenshot of the game-over screen.
+"""
 _ACTIONS = {
     Departure.QUIT: "Asked the host, {}, to quit.",
     Departure.CRASH: "Killed the host, {}, without warning.",
@@ -71,7 +74,7 @@ class ShowcaseConfig:
     rounds: int | None = None
     """The round limit for each game. None uses the default, which is lower when recording screenshots."""
     timeout_factor: int = 1
-    """Multiplies every time limit of the showcase."""
+    """Factor by which every time limit of the showcase is multiplied."""
 
     @property
     def departures(self) -> list[Departure]:

@@ -40,12 +40,12 @@ class Verdict:
     False if there were no hashes to compare.
     """
     orders_agree: bool
-    """Whether all members applied the same command, with the same reply, at every log index."""
+    """Whether, at every log index, all members applied the same command and computed the same reply."""
 
 
 @dataclass(frozen=True, slots=True)
 class Applied:
-    """A log entry as one member applied it, parsed from that member's journal."""
+    """A journal's record of one log entry that the member applied."""
 
     index: int
     term: int
@@ -110,9 +110,8 @@ def gap_ms(
         killed: The name of the host that was taken down.
         at: The `time.perf_counter` time at which the host was taken down.
         term: The old host's Raft term. Only a request that was committed in a later term ends the downtime.
-        is_quit: Whether the host was asked to quit, rather than killed or suspended. Such a host keeps serving
-            requests until it handles the signal. The downtime then starts at the host's last reply instead of at
-            `at`.
+        is_quit: True if the host was asked to quit, rather than killed or suspended. A quitting host keeps serving
+            requests until it handles the shutdown signal, so the downtime starts at its last reply.
     """
     earlier: set[str] = set()
     later: set[str] = set()
