@@ -1,8 +1,11 @@
-"""Shows the players that all members have the same game state.
+"""Compares the members' game states, so that players can see that the states match.
 
-Each member hashes its game state at the same log indexes and broadcasts the hash, called a digest. The display
-then shows a line such as `9c1e77a0 on 3 of 3`, which means that all three members computed the digest 9c1e77a0.
-Digests are sent as unreliable messages. Losing a message is harmless, because the next one follows a second later.
+All members hash their game state at the same log indexes. Each member broadcasts its hash, which is called a
+digest. The display then shows a line such as `9c1e77a0 on 3 of 3`, which means that all three members computed the
+digest 9c1e77a0.
+
+Digests are sent as unreliable messages. A lost message is harmless, because each member broadcasts once per
+second.
 
 This comparison is only for display. The library runs its own check, and emits `StateDiverged` on a mismatch.
 """
@@ -30,9 +33,9 @@ _BODY = struct.Struct(">cQ16s")
 
 
 class Agreement(Observer):
-    """Collects the local and remote state digests and counts how many match.
+    """Collects every member's hash of the game state, and counts the members that agree with this one.
 
-    All `now` arguments must come from the same clock.
+    Several methods take the current time as `now`. Use the same clock for all of those calls.
     """
 
     def __init__(self) -> None:
@@ -52,7 +55,7 @@ class Agreement(Observer):
         self._own.append((index, digest))
 
     def outgoing_message(self) -> bytes | None:
-        """Return the message that announces the latest local digest, or None if there is no digest yet."""
+        """Return a message with this member's latest hash of the game state, or None if there is no hash yet."""
         return _BODY.pack(KIND, *self._own[-1]) if self._own else None
 
     def receive_untrusted(self, member: bytes, body: bytes, now: float) -> None:
@@ -64,9 +67,9 @@ class Agreement(Observer):
     def summary(self, now: float) -> tuple[str, int, int]:
         """Return (digest, number of members that agree, number of members compared).
 
-        The digest is this member's hash of the game state, shortened to 8 hex digits. It is taken at the latest
-        log index for which another member has also reported a hash, if there is such an index. Both counts include
-        this member.
+        Both counts include this member. The digest is this member's hash of the game state, shortened to 8 hex
+        digits. The method picks the latest hash that can be compared with another member's. If no hash can be
+        compared, it picks this member's latest hash.
 
         Returns ("", 0, 0) until this member has computed its first hash.
         """

@@ -58,14 +58,20 @@ class Ready:
 
 @dataclass(frozen=True, slots=True)
 class Reveal:
-    """Command to reveal the sender's nonce for the dice seed, whose hash was sent earlier with `Ready`."""
+    """Command to reveal the sender's nonce, which is their secret contribution to the game's random seed.
+
+    The nonce must match the hash that the sender sent earlier in `Ready`.
+    """
 
     nonce: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Kick:
-    """Command to remove the player with this color from their seat. Only `Table.moderator` may send it."""
+    """Command to remove a player, who is identified by the color of their seat.
+
+    Only the moderator may send this command; see `Table.moderator`.
+    """
 
     colour: U8
 
@@ -87,7 +93,7 @@ class AddBot:
 
 @dataclass(frozen=True, slots=True)
 class RemoveBot:
-    """Command to remove the bot with this color."""
+    """Command to remove a bot, which is identified by the color of its seat."""
 
     colour: U8
 
@@ -96,7 +102,8 @@ class RemoveBot:
 class Start:
     """Command to start the game.
 
-    Each player then reveals a secret value, the nonce. The nonces form the random seed for the map and the dice.
+    Each player then reveals a secret random value, called a nonce. The nonces are combined into the seed from
+    which the map and the dice rolls are generated.
     """
 
 
@@ -132,7 +139,7 @@ class Timeout:
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """Command that the host sends periodically to save the elapsed time of the current turn."""
+    """Command to record how much time the current turn has taken so far. The host sends it periodically."""
 
     turn: U32
     epoch: U32
@@ -150,8 +157,8 @@ class Away:
 class Back:
     """Command to mark a member as reconnected.
 
-    When the host sends this command, `member` is the ID of the reconnected member. Players who send it about
-    themselves leave `member` empty.
+    When the host sends this command, `member` is the ID of the reconnected member. A player can also send the
+    command to announce their own return. In that case, `member` is empty.
     """
 
     member: bytes
@@ -216,14 +223,15 @@ Command = (
 )
 
 VERSION: Final = 2
-"""Version of the game rules. The state machine reports it to the library as its `version`.
+"""Version of the game rules, which the library reads from the state machine's `version` attribute.
 
-Version 2 added all maps beyond the first two, the `GiveUp` command and the `Table.opened_by` field.
+Version 1 had only two map types. Version 2 added the remaining map types, the `GiveUp` command and the
+`Table.opened_by` field.
 """
 
 
 def min_version(command: Command) -> int:
-    """Return the rules version that introduced a command. Older versions refuse the command."""
+    """Return the oldest version of the game rules that supports this command."""
     is_new_map = isinstance(command, SetOption) and command.option is Option.MAP and command.value > 1
     return 2 if is_new_map or isinstance(command, GiveUp) else 1
 
@@ -234,10 +242,10 @@ _KINDS: tuple[type[Command], ...] = Command.__args__
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """A command as it is sent to the host, together with the sender's seat and a serial number.
+    """The envelope in which a command is sent to the host. It adds a seat number and a serial number.
 
-    One member can play several seats, and `number` identifies the seat that sends the command. `serial` has no
-    effect on the game. It distinguishes orders that would otherwise be identical.
+    One member can play several seats, so `number` identifies the seat that sends the command. `serial`
+    distinguishes orders that would otherwise be identical, and has no effect on the game.
     """
 
     command: Command

@@ -35,11 +35,12 @@ from demo_game.table.table import (
 )
 
 CHAT_LINE_MS = 2_000
-"""Sustained chat rate limit: each seat may send one message per this many milliseconds."""
+"""The chat rate limit: the minimum average interval between one seat's messages, in milliseconds."""
 CHAT_BURST_MS = 8_000
-"""How far a player may get ahead of the chat rate limit, in milliseconds.
+"""The burst allowance of the chat rate limit, in milliseconds.
 
-Each message counts as `CHAT_LINE_MS`, so this value lets a player send five messages at once.
+The first message is free, and each further message uses `CHAT_LINE_MS` of the allowance. A player can therefore
+send five messages at once.
 """
 
 
@@ -61,7 +62,7 @@ def require_lobby(table: Table) -> None:
 
 
 def join(table: Table, command: Join, sender: bytes, number: int, now_ms: int) -> Table:
-    """Give the sender a seat or, if the sender already has one, mark that seat's player as present again."""
+    """Give the sender a seat. If the sender already has a seat, mark the player as connected and active."""
     place = table.seat_of(sender, number)
     if place >= 0:
         seat = table.seats[place]
@@ -229,9 +230,9 @@ def _deal_if_revealed(table: Table, now_ms: int) -> Table:
 def deal(table: Table, now_ms: int) -> Table:
     """Compute the random seed, shuffle the turn order and set up the starting position.
 
-    The seed is derived from the secret values (nonces) that the players have revealed. If some players have not
-    revealed theirs, the game starts without those nonces, and a chat announcement lists the players. Without any
-    nonce, the seed would be predictable, so the table returns to the lobby instead.
+    The seed is derived from the secret values (nonces) that the players have revealed. If some nonces are missing,
+    the game starts without them, and a chat announcement names the players who did not reveal one. If all nonces
+    are missing, the seed would be predictable, so the players return to the lobby instead.
     """
     silent = ", ".join(seat.name for seat in _unrevealed_seats(table))
     if silent:

@@ -1,6 +1,6 @@
-"""The state machine that failover replicates. It applies encoded commands to an immutable `Table`.
+"""The game's replicated state machine, which applies encoded commands to an immutable `Table`.
 
-Any input is safe: a malformed or illegal command gets a refusal as its reply and changes nothing.
+The state machine can handle arbitrary input. A malformed or illegal command is refused and changes nothing.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ determines which entries are hashed, so all members hash the same states.
 
 @dataclass(frozen=True, slots=True)
 class Applied:
-    """A log entry that was just applied, with its reply and the game state before and after the entry."""
+    """A log entry that was just applied, together with its reply and the old and new game states."""
 
     command: bytes
     context: failover.Context
@@ -78,24 +78,25 @@ class Applied:
 
 
 class Observer:
-    """Base class for objects that the state machine notifies of each change.
+    """Base class for objects that are notified whenever the game state changes.
 
-    The callbacks run on the thread that applies log entries, before the command's reply is sent.
+    The state machine calls these methods on the thread that applies log entries. A command's reply is sent only
+    after the methods have returned.
     """
 
     def applied(self, entry: Applied) -> None:
         """Handle a log entry that was just applied."""
 
     def restored(self, table: Table) -> None:
-        """Handle a snapshot restore that replaced the state with `table`."""
+        """Handle the replacement of the game state by a snapshot. `table` is the new state."""
 
 
 class Hexhold:
     """The game's `failover.StateMachine`, whose state is a `Table`.
 
-    Since version 2 of the rules, `apply` records the first host as the table's creator. Replays bypass `apply` and
-    call `apply_order_untrusted` directly. They still reach the same state, because every replay starts after the
-    creator was recorded.
+    In version 2 of the rules and later, `apply` has one extra step: it records the first host as the table's
+    creator. A replay skips this step, because it calls `apply_order_untrusted` directly. Skipping it is harmless,
+    because the replay's initial state already includes the creator.
     """
 
     version = VERSION
@@ -168,9 +169,11 @@ def apply_order_untrusted(
 ) -> tuple[Table, Reply]:
     """Decode and apply an `Order`, and return the new game state and the reply.
 
-    Malformed bytes are refused. `version` is the version of the rules that the cluster currently uses. A command
-    from a newer version is also refused. Members that run the older version cannot apply such a command, and all
-    members must reach the same result.
+    Malformed bytes are refused.
+
+    `version` is the version of the rules that the cluster currently uses. A command that requires a newer version
+    is refused, even if this member supports it. Otherwise this member's state would diverge from that of members
+    that run an older version.
     """
     try:
         order = decode_order_untrusted(body)
@@ -259,7 +262,7 @@ def _apply_player_command(table: Table, order: Order, sender: bytes, now_ms: int
 
 
 def _apply_table_command(table: Table, command: object, now_ms: int) -> Table:
-    """Apply a player's command that affects all players, such as changing an option or starting the game."""
+    """Apply a command with which a player manages the table, such as `SetOption`, `Kick` or `Start`."""
     match command:
         case SetOption():
             return lobby_commands.set_option(table, command)

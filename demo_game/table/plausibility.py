@@ -55,7 +55,7 @@ def validation_error(table: Table) -> str | None:
 
 def _is_valid_seat(seat: Seat) -> bool:
     return (
-        # A duplicate name gets a number appended, which takes two more characters.
+        # Allow two extra characters for the number that is appended to a duplicate name.
         0 < len(seat.name) <= NAME_LENGTH_MAX + 2
         and not has_controls(seat.name)
         and len(seat.member) <= _MEMBER_SIZE_MAX

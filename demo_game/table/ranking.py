@@ -7,7 +7,10 @@ from demo_game.table.table import Table
 
 
 def ranked(table: Table) -> list[int]:
-    """Return the seats from first to last place. Eliminated players rank by how long they survived."""
+    """Return the seat indexes in order of final rank, starting with the winner.
+
+    Among eliminated players, those who survived longer rank higher.
+    """
     assert table.position is not None
     by_rules = rules.ranking(table.position)
 

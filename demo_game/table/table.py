@@ -32,7 +32,10 @@ TURN_S = 45
 AWAY_MS = 30_000
 """Milliseconds that the game waits for a disconnected player to move before a bot finishes the turn."""
 MISSED_MAX = 2
-"""After a player misses this many turns in a row, a bot plays their turns without waiting."""
+"""Number of consecutive turns that a player must miss before a bot takes over.
+
+The bot then plays each of the player's turns immediately, instead of waiting for the turn to time out.
+"""
 BOT_NAMES: Final = ("Alpha", "Bravo", "Charlie", "Delta", "Echo", "Foxtrot", "Golf", "Hotel")
 
 
@@ -45,7 +48,7 @@ class Phase(IntEnum):
 
     LOBBY = 0
     REVEAL = 1
-    """All players are ready and are revealing the nonces from which the game's random seed is derived."""
+    """The game is starting. Each player reveals a secret value (a nonce) that goes into the random seed."""
     PLAY = 2
     OVER = 3
 
@@ -95,7 +98,7 @@ class Seat:
     member: bytes
     """ID of the member that plays this seat, or empty for a bot."""
     number: U8
-    """Identifies this seat among the seats of the same member, since one member can play several seats."""
+    """Distinguishes the seats of a member that plays more than one seat."""
     name: str
     colour: U8
     """Index (0 to 7) of the seat's color and symbol. It does not change when the seats are reordered."""
@@ -115,9 +118,10 @@ class Seat:
     acted: bool = False
     """Whether the player has given any input during this turn."""
     chat_ms: U64 = 0
-    """The state of this seat's chat rate limiter: the time at which its allowance is full again.
+    """The state of this seat's chat rate limiter: the time at which the full burst allowance is restored.
 
-    Each message moves this time further into the future. A message is refused if the time is too far ahead.
+    Each message moves this time further into the future. A new message is refused if this time is more than
+    `CHAT_BURST_MS` from now.
     """
     dice_thrown: U32 = 0
     pips: U32 = 0
@@ -152,9 +156,9 @@ class Options:
 class Clock:
     """The replicated state of the turn timer.
 
-    The timer is updated only from time to time, and `mark_ms` is the time of the last update. After a host
-    migration, the timer resumes from that update. The time between the update and the migration does not count
-    against the player.
+    The state is not updated continuously. It holds the elapsed time as of the last update, which happened at
+    `mark_ms`. After a host migration, the timer resumes from that stored value. The player is therefore not
+    charged for the time between the last update and the migration.
     """
 
     epoch: U32 = 0
@@ -168,7 +172,7 @@ class Clock:
     started_ms: U64 = 0
     """Time at which the current turn began, on the clock that all members share."""
     moved_ms: U64 = 0
-    """Cluster time of the last move. A bot's pause before its next move is measured from this time."""
+    """Time of the last move, on the clock that all members share. A bot's move delay starts at this time."""
     refunds: U8 = 0
     """Number of times that the player was given extra time in this turn because of a host migration."""
 
@@ -187,12 +191,13 @@ class Line:
     def shown(self) -> str:
         """The line's text as it is displayed to players.
 
-        The wording of `text` can never change, because `text` is part of the replicated state, and replay files
-        store hashes of that state. This property therefore rewords announcements for display.
+        The stored `text` is part of the replicated state, and replay files contain hashes of that state. New
+        versions of the game must therefore keep the stored wording. This property applies any wording changes at
+        display time.
 
-        After a host migration, `text` states that the previous host left. This property omits that sentence,
-        because the previous host may only have been slow. If the player really is disconnected, the list of seats
-        shows it.
+        After a host migration, the stored text says that the previous host left. This property omits that
+        sentence, because the previous host might only have been slow. The list of seats already shows which
+        players are disconnected.
         """
         text = self.text.partition(" left. ")[2] or self.text if self.kind is LineKind.HOST else self.text
         for pattern, wording in _DISPLAY_WORDING.get(self.kind, ()):
@@ -245,9 +250,10 @@ class Table:
 
     @property
     def moderator(self) -> bytes:
-        """The ID of the member that may kick players.
+        """The ID of the member that is allowed to kick players.
 
-        This is the member that created the table, or the host if the creator is disconnected or no longer playing.
+        The moderator is normally the member that created the table. While that member is disconnected or no longer
+        playing, the host is the moderator.
         """
         place = self.seat_of(self.opened_by, 0)
         seat = self.seats[place] if place >= 0 else None
@@ -274,15 +280,15 @@ class Table:
     def enforced_limit_ms(self) -> int | None:
         """The time limit that the host enforces, in milliseconds, or None if there is no limit.
 
-        The value equals `limit_ms`, with one exception: the default turn limit is not enforced if only one human
-        is playing. A turn limit other than the default is always enforced.
+        The value normally equals `limit_ms`. The exception is a game with only one human player. In such a game,
+        the turn limit is enforced only if it was changed from the default.
         """
         is_usual = self.phase is Phase.PLAY and self.options.turn_s == TURN_S
         return None if is_usual and self.is_alone else self.limit_ms
 
     @property
     def seal(self) -> bytes:
-        """A fingerprint of the next attack's roll (see `luck.seal`), or empty if no game has started."""
+        """A hash that identifies the next attack's dice roll, or empty if no game has started. See `luck.seal`."""
         return self.position.seal if self.position else b""
 
     def seat_of(self, member: bytes | None, number: int) -> int:
@@ -319,13 +325,13 @@ def playing(table: Table) -> list[int]:
 
 
 def bots_give_up(table: Table) -> bool:
-    """Return True if the bots may concede the game.
+    """Return True if the bots are allowed to concede the game.
 
     All of these conditions must hold:
 
     - A bot is playing the current turn.
-    - A different seat is certain to win.
-    - No human is still in the game, except possibly the winner.
+    - Another seat is certain to win.
+    - Apart from that seat, no human is still in the game.
     """
     if table.position is None or table.phase is not Phase.PLAY or substitute_bot(table) is None:
         return False
@@ -334,13 +340,15 @@ def bots_give_up(table: Table) -> bool:
 
 
 def substitute_bot(table: Table) -> tuple[Skill, int] | None:
-    """Return the skill level of the bot that plays the current turn, and the earliest time it may move.
+    """Return (skill level, earliest move time) for the bot that plays the current turn.
 
-    Returns None if only the human player may move.
+    Returns None if no bot plays the turn.
 
-    The time is 0, meaning immediately, if the seat belongs to a bot. It is also 0 if the human player has
-    surrendered, left or missed two turns in a row. If the player is disconnected, the bot waits 30 seconds. The
-    wait begins at the start of the turn or at the disconnect, whichever is later.
+    A time of 0 means that the bot can move immediately. The time is 0 for a bot's own seat. It is also 0 if the
+    seat's human player has surrendered, left or missed two turns in a row.
+
+    If the human player is merely disconnected, the bot waits 30 seconds. The wait begins at the start of the turn
+    or at the disconnect, whichever is later.
     """
     seat = table.on_turn
     if seat is None:
@@ -360,9 +368,9 @@ def with_seat(table: Table, place: int, seat: Seat) -> Table:
 
 
 def with_input(table: Table, place: int) -> Table:
-    """Return a copy of the table that records activity by the player in seat `place`.
+    """Return a copy of the table in which the player at seat index `place` is connected and active.
 
-    The player is marked as present and takes the seat back from any bot that was standing in.
+    If a bot was standing in because the player was disconnected or idle, the player regains control.
     """
     seat = table.seats[place]
     return with_seat(table, place, replace(seat, away_ms=0, missed=0, acted=True))
@@ -396,8 +404,8 @@ _CONTROLS: Final = (
     (0x00, 0x1F),  # C0 controls, including line breaks and escape
     (0x7F, 0x9F),  # DEL and the C1 controls
     (0xAD, 0xAD),  # soft hyphen
-    # The remaining ranges hold invisible characters. They include the bidirectional text controls, which can make
-    # the rest of a line display backward.
+    # The remaining ranges are invisible characters. Among them are the bidirectional text controls, which can
+    # reverse the direction in which the rest of a line is displayed.
     (0x061C, 0x061C),
     (0x200B, 0x200F),
     (0x2028, 0x202E),

@@ -1,14 +1,14 @@
 """Handlers for the commands of a running game: moves, the turn timer, disconnects and host migration.
 
-The turn timer pauses while there is no host. The elapsed time of a turn is saved in the replicated state with
-every attack, and with a `Tick` command that the host sends every 5 seconds. A new host resumes the timer from the
+The turn timer pauses while there is no host. Every attack saves the turn's elapsed time in the replicated state.
+The host also saves the elapsed time every 5 seconds, with a `Tick` command. A new host resumes the timer from the
 saved value, so a host migration can give the player up to 5 extra seconds.
 
-If the player has less than 10 seconds left after a migration, the remaining time is raised to 10 seconds. This
-happens at most three times per turn.
+If the player has less than 10 seconds left after a migration, the remaining time is raised to 10 seconds. A player
+gets at most three such extensions per turn.
 
-Each new host also increments the counter `Clock.epoch`. Timer commands must carry the current value, so a late
-timeout from the old host is refused.
+Each new host also increments the counter `Clock.epoch`. A timer command is valid only if it carries the counter's
+current value. A late timeout from the old host is therefore refused.
 """
 
 from __future__ import annotations
@@ -156,7 +156,11 @@ def begin(table: Table, position: Position, now_ms: int) -> Table:
 
 
 def check_time_out(table: Table, command: Timeout, now_ms: int) -> None:
-    """Raise `Refusal` unless a timeout is for the current turn and host, and the time limit has passed."""
+    """Raise `Refusal` if a `Timeout` command is stale or premature.
+
+    The command is stale if the turn or the host has changed since it was sent. It is premature if the time limit
+    has not passed yet.
+    """
     limit_ms = table.limit_ms
     if limit_ms is None or (command.turn, command.epoch) != (table.turn, table.clock.epoch):
         raise Refusal("the timer command is stale, because the turn or the host has changed")
@@ -198,8 +202,8 @@ def away(table: Table, command: Away, now_ms: int) -> Table:
 def back(table: Table, command: Back, sender: bytes | None) -> Table:
     """Mark a member's seats as reconnected.
 
-    Either the host or the player can send this command. If the player sent it, the player also counts as active
-    again, so any bot that was playing for them stops.
+    Both the host and the returning player can send this command. A command from the player also counts as player
+    input, so a bot that took over after missed turns stops playing.
     """
     member = command.member if sender is None else sender
     places = [p for p, s in enumerate(table.seats) if s.is_person and s.member == member]
@@ -214,10 +218,10 @@ def back(table: Table, command: Back, sender: bytes | None) -> Table:
 
 
 def host_changed(table: Table, command: HostChanged, now_ms: int) -> Table:
-    """Record a new host, and give the current player extra time if the turn has almost run out.
+    """Record a new host, and give the current player extra time if the turn timer has almost expired.
 
-    This function also increments the counter `Clock.epoch`. Timer commands from the previous host still carry the
-    old value, so they are refused.
+    This function also increments the counter `Clock.epoch`. Late timer commands from the previous host carry the
+    counter's old value, so they are refused.
     """
     old, new = table.host, command.member
     if len(new) > MEMBER_SIZE_MAX:

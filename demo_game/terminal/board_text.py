@@ -64,9 +64,9 @@ class Scene:
 
     table: Table
     now_ms: int = 0
-    """The current cluster time in milliseconds."""
+    """The current time in milliseconds, on the clock that all members share."""
     me: bytes = b""
-    """ID of the local player's member, or empty for a spectator."""
+    """The local player's member ID, or empty for a spectator."""
     machines: tuple[NetworkRow, ...] = ()
     banner: str = ""
     tone: str = "moved"
@@ -82,7 +82,7 @@ class Scene:
     For example, `9c1e77a0 on 3 of 3` means that all three members computed the state hash 9c1e77a0.
     """
     names: bool = False
-    """Whether to label territories with their names, which players need in order to type moves."""
+    """Whether to label each territory with its name, such as B3. Players use the names to type their moves."""
     story: tuple[str, ...] = ()
     """Extra lines to show in the event log, such as the duration of a host migration.
 
@@ -162,8 +162,9 @@ def _put(line: Text, scene: Scene, position: Position, shades: tuple[int, ...], 
         return
     ground = shaded(SEATS[colour], shades[territory])
     name = _named_here(position.land, cell) if scene.names else ""
-    # Unless the cell shows the territory's name, fill it with a letter that identifies the owner. The letter has
-    # the same color as its background, so it is visible only on a terminal without color.
+    # If the cell does not show the territory's name, fill the cell with a letter that identifies the owner. The
+    # letter is meant for terminals without color. On a color terminal it is invisible, because it is drawn in the
+    # background color.
     ink = shaded(ground, 40) if name else ground
     line.append(
         name or "abcdefgh"[colour] * 2, Style(color=hex_code(ink), bgcolor=hex_code(ground), bold=bool(name))
@@ -263,8 +264,8 @@ def _dice(table: Table) -> Text:
 def _side(scene: Scene, width: int, rows: int) -> list[Text]:
     """Return the rows of the side panel: the players, the network, the event log and a footer.
 
-    The footer shows two hashes: one of the game state, and one of the next attack's dice roll (the "seal"). The
-    event log fills the rows that the other sections leave free.
+    The footer shows two hashes. "State" is the hash of the game state, and "Seal" is the hash of the next attack's
+    dice roll. The event log takes up whatever rows remain.
     """
     table = scene.table
     lines = [_player(scene, place, width) for place in range(len(table.seats))]
@@ -315,7 +316,10 @@ def _player(scene: Scene, seat_index: int, width: int) -> Text:
 
 
 def _note(seat: Seat, now_ms: int, *, wide: bool) -> str:
-    """Return a status note if a bot plays the seat or its player is disconnected, otherwise ""."""
+    """Return a short status for a player's row, such as "bot playing" or "away 0:12".
+
+    Returns "" unless the player has surrendered, left or disconnected.
+    """
     if seat.standing is not Standing.PLAYING:
         return "bot playing"
     if seat.away_ms:

@@ -54,7 +54,7 @@ from demo_game.terminal.board_text import Scene, render
 
 LINES_KEPT = 2
 TICK_S = 0.1
-"""Interval at which the table is polled for changes, in seconds."""
+"""Seconds between checks for changes to the game state."""
 
 HELP = __doc__.split("\n\n", 1)[1]
 _OPTIONS = {"players": Option.PLAYERS, "turn": Option.TURN, "rounds": Option.ROUNDS}
@@ -109,7 +109,8 @@ async def play_in_terminal(config: SessionConfig, setup_commands: tuple[Command,
     async def work() -> None:
         agreement = Agreement()
         async with open_session(config, agreement) as member, trio.open_nursery() as nursery:
-            # Catch up with the host first, so that a returning player sees the current table and not an empty one.
+            # Wait until this member has caught up with the host. Otherwise a returning player would start from an
+            # empty game state.
             await member.read_barrier()
             seat = _TerminalPlayer(member, Player(member.id, config.name), Console(highlight=False), agreement)
             if config.create and not solo:
@@ -130,8 +131,8 @@ async def play_in_terminal(config: SessionConfig, setup_commands: tuple[Command,
 def invitation_with(ticket: str) -> str:
     """Return the instructions that tell other players how to join with `ticket`.
 
-    The instructions have players paste the ticket at a prompt. A ticket on the command line would end up in the
-    shell history.
+    Players are told to paste the ticket at a prompt, because a command-line argument would end up in their shell
+    history.
     """
     return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 
@@ -148,7 +149,10 @@ def _read_line() -> str:
 
 
 def _visible_state(table: Table) -> object:
-    """Return the parts of the table whose change triggers a redraw. The turn timer is deliberately left out."""
+    """Return the parts of the game state that are compared to decide whether to redraw.
+
+    The turn timer is left out on purpose, so that timer updates do not cause redraws.
+    """
     return table.turn, table.step, table.seats, table.host, table.lines
 
 
@@ -170,7 +174,10 @@ class _TerminalPlayer:
         self._is_playing = False
 
     async def create_short_code(self) -> None:
-        """Create and print a short code. If that fails, print the error; the ticket still works."""
+        """Create and print a short code for joining the game.
+
+        If no code can be created, print the error instead. Players can still join with the ticket.
+        """
         try:
             self.code = await self.member.short_code(uses=INVITE_USES)
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
@@ -188,9 +195,9 @@ class _TerminalPlayer:
         self.console.print(text, markup=False, soft_wrap=True)
 
     async def send(self, command: Command) -> bool:
-        """Send a command to the host and return True if it was accepted.
+        """Send a command to the host, and return True if the command was accepted.
 
-        If the command is refused or the request fails, the reason is shown to the player.
+        If the command is refused or cannot be completed, the reason is shown to the player.
         """
         body = encode_order(Order(command, self.player.number, secrets.randbits(48)))
         try:
@@ -203,10 +210,10 @@ class _TerminalPlayer:
         return not isinstance(reply, Refused)
 
     async def poll_table(self, solo: bool) -> None:
-        """Poll the game state, redraw the board when the state changes, and send routine commands.
+        """Poll the game state, and redraw the board whenever the state changes.
 
-        Without any input from the player, this method takes a seat and reveals the player's contribution to the
-        random seed. In a solo game, it also starts the game.
+        This method also sends the commands that need no decision from the player. It requests a seat, and it
+        reveals the player's contribution to the random seed. In a solo game, it also starts the game.
         """
         await self.send(Join(self.player.name))
         shown: Table | None = None
@@ -284,6 +291,7 @@ class _TerminalPlayer:
                     await self.send(parse_command(line, table_of(self.member), self.player))
                 except ValueError as error:
                     self.notify(f"  {error}")
-        # Keep the member running if there never was any input, as in a service, in a container or under `nohup`.
+        # Standard input is empty from the start in a service, in a container or under `nohup`. In that case, keep
+        # the game running instead of treating the end of input as `quit`.
         if not was_read and not stdin_is_terminal():
             await trio.sleep_forever()

@@ -20,7 +20,10 @@ class FrameContext:
     """The inputs that a screen needs to lay out one frame."""
 
     width: float
-    """Width of the layout area, at least 1280. A wider window gets more space rather than larger text."""
+    """Width of the layout area, in layout units. The value is at least 1280.
+
+    If the window is wider than 16:9, this value grows, and the text keeps its size.
+    """
     height: float
     """Height of the layout area, at least 720."""
     measure: Measure

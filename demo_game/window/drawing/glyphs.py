@@ -117,7 +117,7 @@ def tick(x: float, y: float, size: float, shade: Ink) -> Mesh:
 
 @lru_cache(maxsize=64)
 def chevron(x: float, y: float, size: float, shade: Ink, *, left: bool) -> Mesh:
-    """Return a left or right arrowhead."""
+    """Return an arrowhead icon that points left or right."""
     way = -1.0 if left else 1.0
     points = (
         (x - way * size * 0.25, y - size * 0.5),

@@ -93,7 +93,7 @@ def ground(chart: MapLayout, territory: int, colour: Colour) -> Mesh:
     top = min(255, red + _LIGHT), min(255, green + _LIGHT), min(255, blue + _LIGHT), 255
     foot = max(0, red - _LIGHT), max(0, green - _LIGHT), max(0, blue - _LIGHT), 255
     hexes = [
-        # Enlarge each hex slightly so that the background does not show through the seams.
+        # Enlarge each hex slightly, so that no background is visible between adjacent hexes.
         polygon(tuple(_corners(chart, cell, 0.35)), top, foot, 0.0)
         for cell, here in enumerate(chart.land.cells)
         if here == territory

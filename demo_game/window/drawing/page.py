@@ -1,8 +1,8 @@
-"""`Page`, the display list for one frame, and the widgets that screens add to it.
+"""Defines `Page`, which lists everything to draw in one frame, and the widgets that a page can hold.
 
-Layers are drawn from bottom to top. Within a layer, meshes are drawn in no particular order, and text is drawn
-after the meshes. To cover another item, an item must therefore be on a higher layer. Cards use layer 0, rows use
-layer 1, buttons and badges use layer 2, and their labels use layer 3.
+Layers are drawn from bottom to top. Within a layer, meshes are drawn first, in no particular order, and text is
+drawn last. An item that must cover another item therefore needs a higher layer. Cards use layer 0, rows use layer
+1, buttons and badges use layer 2, and their labels use layer 3.
 
 Every line of text has a maximum width, called `room`. Longer text is truncated with an ellipsis. A test checks
 that no rendered line exceeds its maximum width.
@@ -88,7 +88,7 @@ class Text:
     layer: int
     text: str
     x: float
-    """The x coordinate of the text's left edge, center or right edge, depending on `anchor`."""
+    """The text's horizontal position. `anchor` selects whether this is its left edge, center or right edge."""
     y: float
     """The y coordinate of the vertical center of the lowercase letters."""
     size: float
@@ -101,7 +101,7 @@ class Text:
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """A named area that the player activates by clicking, or by pressing Enter while it has focus."""
+    """A named, clickable area. The player can also activate it by giving it keyboard focus and pressing Enter."""
 
     name: str
     box: Box
