@@ -169,7 +169,7 @@ def watch(table: Table, present: frozenset[bytes]) -> Command | None:
 def server(
     pace: Pace, present: Present, is_paused: IsPaused = lambda: False
 ) -> Callable[[failover.Host], Awaitable[None]]:
-    """Return the function that performs the host's duties, for use as the `serve` argument of `open_member`.
+    """Return the function that performs the host's duties. Pass it to `open_member` as `serve`.
 
     Args:
         pace: The delays for the host's automatic actions.

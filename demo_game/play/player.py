@@ -44,7 +44,7 @@ candidates, the search almost always succeeds.
 
 @dataclass(frozen=True, slots=True)
 class Player:
-    """A player's identity and random secret, and the settings that apply when the player plays automatically."""
+    """A player's identity and random secret, together with the settings for automatic play."""
 
     member: bytes
     name: str

@@ -70,7 +70,7 @@ _CHANNEL = 15
 _BRIDGES_MAX = {"continents": 3, "islands": 1}
 """Maximum number of bridges between any two islands, by map type."""
 _DIRECTIONS = ((0, -1), (0, 1), (-1, -1), (-1, 0), (1, -1), (1, 0))
-"""The (row, column) offsets from a cell to its six neighbors. These values apply to even-numbered rows."""
+"""The (row, column) offsets from a cell to its six neighbors. They apply to even-numbered rows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,7 +206,7 @@ def _nearest(size: Size, cell: int, middles: list[tuple[int, int]]) -> int:
 
 
 def _spot(column: int, row: int) -> tuple[int, int]:
-    """Return the (x, y) coordinates of a cell's center. Columns are 8 units apart, and rows are 7 units apart."""
+    """Return a cell's center as (x, y). Columns are 8 units apart, and rows are 7 units apart."""
     return 8 * column + 4 * (row % 2), 7 * row
 
 

@@ -136,7 +136,7 @@ def _measure_connection(address: str) -> str:
 
 
 def show(run: Callable[[], Figures]) -> Check:
-    """Return a check that runs the showcase by calling `run`. The check fails if the showcase finds a problem."""
+    """Return a check that runs the showcase and fails if the showcase finds a problem."""
 
     def check() -> str:
         figures = run()

@@ -288,7 +288,7 @@ class Table:
 
     @property
     def seal(self) -> bytes:
-        """A hash that identifies the next attack's dice roll, or empty if no game has started. See `luck.seal`."""
+        """A hash of the next attack's dice roll, or empty if no game has started. See `luck.seal`."""
         return self.position.seal if self.position else b""
 
     def seat_of(self, member: bytes | None, number: int) -> int:

@@ -82,7 +82,7 @@ class Scene:
     For example, `9c1e77a0 on 3 of 3` means that all three members computed the state hash 9c1e77a0.
     """
     names: bool = False
-    """Whether to label each territory with its name, such as B3. Players use the names to type their moves."""
+    """Whether to label each territory with its name, such as B3. Players use the names to type moves."""
     story: tuple[str, ...] = ()
     """Extra lines to show in the event log, such as the duration of a host migration.
 

@@ -88,7 +88,7 @@ class Text:
     layer: int
     text: str
     x: float
-    """The text's horizontal position. `anchor` selects whether this is its left edge, center or right edge."""
+    """The text's x coordinate. `anchor` selects whether it marks the left edge, center or right edge."""
     y: float
     """The y coordinate of the vertical center of the lowercase letters."""
     size: float
@@ -101,7 +101,7 @@ class Text:
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """A named, clickable area. The player can also activate it by giving it keyboard focus and pressing Enter."""
+    """A named, clickable area. Pressing Enter also activates the area if it has keyboard focus."""
 
     name: str
     box: Box
