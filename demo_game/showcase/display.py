@@ -89,7 +89,7 @@ class TextDisplay:
         """Do nothing: the text display takes no screenshots."""
 
     def show(self) -> None:
-        """Redraw the board in the terminal. Does nothing if the output is not a terminal."""
+        """Redraw the board in the terminal. Does nothing if the display prints only plain log lines."""
         if self._live is None:
             return
         players, (width, height) = self._players, self._console.size
