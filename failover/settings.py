@@ -51,16 +51,19 @@ class Settings:
     The limit applies only after the host's `serve` function has called `host.alive()` for the first time.
     """
     serve_back_off_s: float = 10.0
-    """How long elections favor other members after this member's `serve` function fails, in seconds.
+    """Seconds for which this member avoids the host role after its `serve` function has failed.
 
-    The time doubles with each failure, up to 300 seconds.
+    During that time, elections favor other members. The time doubles with each failure, up to 300 seconds.
     """
     digest_every: int = 256
     """How often the members compare hashes of their states to detect divergence, as a number of log entries."""
     confirm_identity: bool = False
     """Whether the application on the host must approve each joiner (see `JoinRequested`)."""
     confirm_within_s: float = 120.0
-    """How long a joiner waits for approval before it is refused, in seconds; from 1 to 600."""
+    """Seconds that the host's application has to approve a joining member, from 1 to 600.
+
+    A member that is not approved in time is refused.
+    """
     reads: str = "lease"
     """How `read_barrier` rules out stale reads: "lease" or "quorum".
 
@@ -84,9 +87,9 @@ class Settings:
     rejoins: bool = True
     """Whether this member automatically rejoins a cluster that has continued without it.
 
-    When another member calls `continue_alone`, the cluster's history forks. This setting applies when this member
-    has lost its quorum and finds such a fork that has a host. If the setting is false, the member switches to the
-    fork only when the application calls `Member.rejoin`.
+    When another member calls `continue_alone`, it starts a new branch of the cluster's history. This member
+    switches to that branch automatically only if it has lost its own quorum and the new branch has a host. If this
+    setting is false, the application must call `Member.rejoin` to switch.
     """
     lan_discovery: bool = True
     """Whether a member that cannot reach the other members searches for them on the LAN with mDNS.
@@ -134,25 +137,26 @@ class Settings:
 
     @classmethod
     def internet(cls) -> Settings:
-        """Return settings for high-latency links: a larger send window and fewer retransmissions.
+        """Return settings for high-latency links.
 
-        The timeouts for detecting a failed host are the same as in the default settings.
+        These settings allow more unacknowledged data in flight, and wait longer before retransmitting. A failed
+        host is detected as quickly as with the default settings.
         """
         return cls(timing=Timing(stagger_s=0.060, repeat_min_s=0.020, notice_s=0.010, window_bytes=512 * 1024))
 
     @classmethod
     def steady(cls) -> Settings:
-        """Return settings for services and busy computers, which avoid unnecessary host migrations.
+        """Return settings that avoid unnecessary host migrations, for services and busy computers.
 
         A stall shorter than a second never causes a host migration. The price is that detecting a crash takes up
-        to two seconds. A healthy host also keeps its role even if another member is better suited.
+        to two seconds. A healthy host keeps its role even if another member would make a better host.
 
-        Fast crash detection (`exit_notice`) is off, because work that a service has started can outlive the
-        service's process.
+        Fast crash detection (`exit_notice`) is off. Work that a service has started can continue after the service
+        crashes, so a new host should not take over immediately.
 
-        The cluster keeps three voters even while some are offline. Any two of three computers can therefore
-        restart the cluster, regardless of which computer was stopped last. One computer alone cannot keep the
-        cluster running.
+        The cluster keeps three voters even while some of them are offline. After a three-computer cluster has been
+        shut down, any two of its computers can therefore restart it. The order in which the computers stopped does
+        not matter. One computer alone cannot keep the cluster running.
         """
         return cls(
             timing=Timing(

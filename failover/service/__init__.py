@@ -1,15 +1,19 @@
-"""Runs a highly available service on a few computers, with replicated state that every member serves over HTTP.
+"""Runs a highly available service on a few computers. Each member serves the shared state over HTTP.
 
 Layout:
 
-- `cluster_file` parses the configuration that all computers share. `machine` runs one computer's member and HTTP
-  server, and uses `command_runner` to run the user's command while that member is the host.
-- `command_supervisor` is a separate process that stops the command before the lease expires, even if the member
-  has crashed or hangs. `checks` implements the command's health checks.
-- `state` combines a dictionary and a queue from `failover.machines` into one state machine. `receipts` lets HTTP
-  clients consume from the queue, and `idempotency_cache` deduplicates retried writes.
-- `http/` serves one member's API (`serve_http`) and a status page for all members (`serve_monitor`). `page/` holds
-  the static files, and `log_stream` streams the library's log to HTTP clients.
+- `cluster_file` parses the configuration that all computers share.
+- `machine` runs one computer's member and HTTP server.
+- `command_runner` runs the user's command while this computer's member is the host.
+- `command_supervisor` stops the command before another member can become the host. It runs as a separate process,
+  so it works even if the member crashes or hangs.
+- `checks` implements the command's health checks.
+- `state` combines a dictionary and a queue from `failover.machines` into one state machine.
+- `receipts` lets HTTP clients consume items from the queue.
+- `idempotency_cache` deduplicates retried writes.
+- `http/` serves one member's API (`serve_http`) and a status page for all members (`serve_monitor`).
+- `page/` holds the static files.
+- `log_stream` streams the library's log to HTTP clients.
 
 Requires the `service` extra: `pip install 'failover[service]'`. The API is documented in docs/reference/http.md.
 """

@@ -1,4 +1,7 @@
-"""Health checks for the command that `failover run` supervises: run a check command, or request a URL."""
+"""Health checks for the command that `failover run` supervises.
+
+A health check either runs another program or sends an HTTP request.
+"""
 
 from __future__ import annotations
 

@@ -23,10 +23,12 @@ _KNOWN_KEYS = {"name", "members", "size", "secret", "token", "settings"}
 
 
 def service_settings() -> failover.Settings:
-    """Return the default settings for a service. With these, a one-second stall causes no failover.
+    """Return the default settings for a service, which tolerate a one-second stall without a failover.
 
-    The host's lease lasts 1.35 s from the last acknowledged heartbeat. The end of that period is reserved for
-    stopping the user's command. If the host crashes, the other members notice after 1.7 s.
+    If the host crashes, the other members notice after 1.7 s.
+
+    The host's lease is the period during which no other member can become the host. It lasts 1.35 s from the last
+    acknowledged heartbeat. The user's command is stopped shortly before the lease expires.
     """
     steady = failover.Settings.steady()
     timing = replace(steady.timing, heartbeat_s=0.1, promise_s=1.7, promise_ceiling_first_s=1.7)

@@ -23,14 +23,16 @@ log = logging.getLogger("failover")
 LEASE_UPDATE_INTERVAL_S = 0.05
 """Seconds between the messages that report the lease's expiry time to the supervisor process."""
 LEASE_MAX_S = 1.3
-"""The longest remaining lease that is ever reported to the supervisor process, in seconds.
+"""The supervisor process is never told that the host's lease has more than this many seconds left.
 
-The lease of a single-member cluster never expires. Without this limit, the command could keep running after the
-member had failed. A restarted member needs longer than this limit to become the host, so the old command stops
-before a new one starts.
+The supervisor stops the command when the reported lease runs out. In a single-member cluster, the real lease never
+expires, so without this limit the command could keep running after the member had failed.
+
+A restarted member takes longer than this limit to become the host. The old copy of the command therefore stops
+before a new copy starts.
 """
 HEALTHY_RUN_S = 10.0
-"""If the command runs for this many seconds before it exits, its count of consecutive failures is reset."""
+"""A run of the command that lasts at least this many seconds resets the count of consecutive failures."""
 RESTART_DELAY_S = 0.1
 """Initial delay before restarting the command, in seconds. The delay doubles with each consecutive failure."""
 STARTUP_GRACE_S = 60.0
@@ -41,13 +43,13 @@ The grace period ends early as soon as one check passes.
 START_LEASE_MIN_S = 0.5
 """The command is started only if the host's lease is valid for at least this many more seconds."""
 SHORT_LEASE_WARNING_S = 2.0
-"""A warning is logged if the command cannot start for this many seconds because the lease is too short."""
+"""Seconds to wait for the host's lease to reach `START_LEASE_MIN_S` before logging a warning."""
 FAILURES_MAX = 5
 """After this many consecutive failures of the command, the runner gives up so that another member can try."""
 SUPERVISOR_TIMEOUT_S = 2.0
-"""Extra seconds that the supervisor process gets to exit, after the command's deadline for stopping.
+"""Seconds that the supervisor process gets to exit, in addition to the command's `stop_within_s`.
 
-A supervisor that is still running after this time is killed together with the command.
+If the supervisor is still running after that, both the supervisor and the command are killed.
 """
 
 Check = Callable[[], Awaitable[str]]
@@ -84,7 +86,9 @@ class CommandRunner:
         return shlex.join(self.command)[:80]
 
     async def serve(self, host: failover.Host) -> None:
-        """Run the user's command while this member is the host, and propose all incoming requests.
+        """Run the user's command while this member is the host.
+
+        Meanwhile, every request from a member is accepted and proposed to the Raft log.
 
         Raises CommandFails if the command keeps failing. Another member then takes over as the host.
         """
@@ -130,8 +134,9 @@ class CommandRunner:
     async def end(self) -> None:
         """Stop the command and do not restart it.
 
-        Call this while the member is still the host, so that the command gets all of `stop_within_s` to exit.
-        Otherwise the lease may expire first, and the supervisor then kills the command.
+        Call this method while the member is still the host. The command then has the full `stop_within_s` seconds
+        to exit. If the member gives up the host role first, the supervisor kills the command when the host's lease
+        expires, which may be sooner.
         """
         self._is_ending = True
         if self._socket is not None:
@@ -182,7 +187,9 @@ class CommandRunner:
                 yield connection
         finally:
             self._socket = None
-            process.kill()  # The supervisor has either exited or hung by now. Killing it also kills the command.
+            # If the supervisor is still running at this point, it is hung. Killing the supervisor also kills the
+            # command.
+            process.kill()
             with trio.CancelScope(shield=True):
                 await process.wait()
             self._idle.set()
@@ -191,9 +198,9 @@ class CommandRunner:
         was_over = False
         while True:
             until, is_over = _lease_deadline(host), host.lease_s == 0
-            # When the lease has just expired, skip one report, because the supervisor would react by killing the
-            # command at once. This task is about to be canceled anyway, and the cancellation stops the command
-            # gracefully.
+            # Do not report an expired lease right away, because the supervisor would kill the command at once.
+            # This task is about to be canceled, which stops the command gracefully. If the task is still running
+            # at the next iteration, report the expiry then.
             if not is_over or was_over:
                 self._send(f"until {until}")
             was_over = is_over
@@ -205,7 +212,7 @@ class CommandRunner:
                 self._socket.send(message.encode() + b"\n")
 
     async def _keep_checking(self) -> None:
-        """Run the health checks periodically, and stop the command for a restart if they keep failing."""
+        """Run the health checks periodically. If they keep failing, stop the command so that it is restarted."""
         failures, counts_at = 0, trio.current_time() + STARTUP_GRACE_S
         while self.checks:
             await trio.sleep(self.check_every_s)
@@ -221,9 +228,9 @@ class CommandRunner:
 
 
 def check_lease(timing: failover.Timing) -> None:
-    """Raise BadSettings if these timing settings make the host's lease too short to ever start the command.
+    """Raise BadSettings if `timing` makes the host's lease too short for the command to start.
 
-    This check applies only to clusters with several voters, because the lease of a single voter never expires.
+    A single-member cluster does not need this check, because its host's lease never expires.
     """
     if timing.lease_s <= START_LEASE_MIN_S:
         lease_fraction = (timing.lease_s + timing.margin_s) / timing.promise_s
@@ -236,17 +243,17 @@ def check_lease(timing: failover.Timing) -> None:
 
 
 def _lease_deadline(host: failover.Host) -> float:
-    """Return a time that is no later than the end of the lease.
+    """Return the time at which the host's lease expires, or an earlier time.
 
-    This function reads the clock first and the remaining lease second. A stall between the two reads can then only
-    make the result earlier, which is safe.
+    The result is the current time plus the remaining lease, and the clock is read first. If the process stalls
+    between the two reads, the result is too early rather than too late, which is safe.
     """
     now = command_supervisor.now()
     return now + min(host.lease_s, LEASE_MAX_S)
 
 
 async def propose_all(host: failover.Host) -> None:
-    """Propose every incoming request without validating it. The state machine validates each write."""
+    """Propose every incoming request to the Raft log. Validation is left to the state machine."""
     async for request in host.requests():
         await request.propose()
 

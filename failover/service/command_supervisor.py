@@ -88,10 +88,9 @@ def descendants() -> list[int]:
 
 
 def marked(mark: str) -> list[int]:
-    """Return the IDs of the processes whose environment variable `MARK` has the value `mark`.
+    """Return the IDs of all other processes that have `FAILOVER_MARK` set to `mark` in their environment.
 
-    The calling process is excluded. Use this function to find the processes that kept running after their
-    supervisor was killed.
+    Use this function to find the processes that kept running after their supervisor was killed.
     """
     found, line = [], f"{MARK}={mark}".encode()
     for folder in Path("/proc").glob("[0-9]*"):
@@ -104,7 +103,7 @@ def marked(mark: str) -> list[int]:
 def kill(processes: list[int]) -> None:
     """Send SIGKILL to each of the given processes, ignoring errors.
 
-    Only root may kill another user's process. Without that permission, such a process keeps running.
+    A process that belongs to another user keeps running, unless the caller is root.
     """
     for process in processes:
         with suppress(ProcessLookupError, PermissionError):

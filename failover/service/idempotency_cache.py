@@ -110,9 +110,9 @@ def _parts(by_age: Tree[bytes], by_key: Tree[bytes]) -> Iterator[bytes]:
 
 
 def read_once_untrusted(data: bytes) -> tuple[bytes, bytes]:
-    """Parse the payload of a `ONCE` command, and return its idempotency key and the command that it wraps.
+    """Split a command that has an idempotency key into the key and the inner command.
 
-    Raises MalformedBytes if the payload is invalid.
+    `data` must not include the leading `ONCE` byte. Raises MalformedBytes if `data` is invalid.
     """
     reader = Reader(data)
     return reader.sized_untrusted(KEY_SIZE_MAX, 1), reader.rest()

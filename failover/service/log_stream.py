@@ -75,9 +75,9 @@ class LogStream(logging.Handler):
         self._lines.append(Line(self._last, record.created, _name(record.levelno), text))
         for reader in self._readers:
             reader.wake()
-        # If a logger has no handlers, Python prints its records to stderr through `logging.lastResort`. Adding
-        # this handler disables that fallback. If the application has no handlers of its own, call the fallback
-        # explicitly.
+        # Python prints a record to stderr through `logging.lastResort`, but only if the logger has no handlers.
+        # This `LogStream` counts as a handler, so it would suppress that output. If there is no other handler,
+        # call `lastResort` explicitly.
         last_resort = logging.lastResort
         if last_resort and record.levelno >= last_resort.level and not any(self._other_handlers()):
             last_resort.handle(record)
@@ -108,10 +108,10 @@ class LogStream(logging.Handler):
             self._set_levels()
 
     def _set_levels(self) -> None:
-        """Lower the logger's level to the lowest level that any reader has asked for.
+        """Lower the logger's level to the most verbose level that any log reader has requested.
 
-        The application's own handlers must not see the additional records, so their levels are raised to the
-        logger's normal level.
+        The logger then emits more records than the application asked for. To filter those records out, this method
+        raises the application's handlers to the logger's original level.
         """
         for handler, level in self._raised_handlers:
             handler.setLevel(level)

@@ -48,8 +48,8 @@ async def run_machine(
     Args:
         cluster: The configuration that all computers share.
         local: This computer's own configuration.
-        make_runner: Creates the command runner, given the `FAILOVER_*` variables to pass to the user's command.
-            None means that there is no command to run.
+        make_runner: A function that creates the `CommandRunner`, or None if there is no command to run. Its
+            argument holds the `FAILOVER_*` environment variables for the user's command.
 
     Raises:
         FailoverError: The member failed and cannot continue.
@@ -138,8 +138,9 @@ def _command_environment(cluster: ClusterFile, local: LocalConfig) -> dict[str, 
     bind, port = local.http
     here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
     here = f"[{here}]" if ":" in here else here
-    # `mark` goes into an environment variable by which the command's processes can be found later. Another cluster
-    # on this computer might use the same member name, so the hash is keyed with this cluster's secret.
+    # The command's processes inherit `mark` in an environment variable, so that they can be found later. The value
+    # must be unique on this computer, but another cluster might use the same member name. The hash therefore
+    # includes this cluster's secret.
     mark = blake2s(f"{local.name}/{local.port}".encode(), key=cluster.group.secret[:32])
     return {
         command_supervisor.MARK: mark.hexdigest(),

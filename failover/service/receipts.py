@@ -1,14 +1,13 @@
 """State machine commands that let HTTP clients consume items from the queue.
 
-A received item is hidden from other clients until it is acknowledged or its visibility timeout expires. The
-timeout is measured on the cluster's replicated clock.
+When a client receives an item, the item is hidden from other clients. It reappears unless the client acknowledges
+it within the visibility timeout. The timeout is measured on the cluster's replicated clock.
 
-The queue ties each consumer to one member's process, but an HTTP client may use a different member for every
-request. This module therefore registers a new consumer for each received item. The client gets that consumer's ID
-as a receipt, and can present the receipt to any member.
+Normally, a consumer of the queue belongs to one member's process. An HTTP client, however, might contact a
+different member for every request. This module therefore registers a temporary consumer for each received item.
+The client gets that consumer's ID as a receipt, which is valid on every member.
 
-Each command in this module runs several of the queue's own commands within one log entry, so no intermediate state
-is visible.
+Each command in this module combines several queue commands, and applies them atomically in one log entry.
 """
 
 from __future__ import annotations
@@ -52,9 +51,10 @@ def settle(kind: int, receipt: int, item: int) -> bytes:
 
 
 class Receipts:
-    """Applies the queue commands of HTTP clients.
+    """Applies the commands with which HTTP clients consume items from the queue.
 
-    A client gets a receipt number with each item, and presents that number to acknowledge or return the item.
+    With each item, a client gets a number called a receipt. The client needs the receipt to acknowledge the item,
+    or to put the item back in the queue.
     """
 
     def __init__(self, queue: QueueMachine) -> None:

@@ -1,7 +1,10 @@
 """The replicated state of a service: a dictionary, a queue with topics, and a cache of idempotency keys.
 
-A cluster has exactly one state machine, so `ServiceMachine` combines several from `failover.machines`. Each part
-has its own commands and its own section in a snapshot. The first byte of a command selects the part.
+A cluster can have only one state machine. `ServiceMachine` therefore wraps several state machines from
+`failover.machines` as its components. Each component has its own commands and its own section in a snapshot. The
+first byte of a command selects the component.
+
+Example:
 
     async with failover.open_member(ServiceMachine(), storage="office.db", create=True) as member:
         settings = dictionary_of(member)
@@ -83,7 +86,7 @@ class ServiceView:
     queue: QueueView
     """The message queue."""
     topics: DictionaryView[str, bytes]
-    """The topics that were created over HTTP, as keys with empty values."""
+    """The queue topics that HTTP clients have created. Each key is a topic name, and all values are empty."""
 
 
 class _Part(Protocol):
@@ -121,16 +124,16 @@ class ServiceMachine:
             writes = _sized_parts_untrusted(command[1:])
             if not writes:
                 raise failover.MalformedBytes("a batch must contain at least one write")
-        # Parsing fails before any state is changed, so the command has had no effect.
+        # A command is parsed before it changes any state, so a malformed command has no effect.
         except failover.MalformedBytes:
             return reply(MALFORMED, context.index)
         return _sized_parts([self._apply_one_of_many(write, context) for write in writes])
 
     def _apply_one_of_many(self, command: bytes, context: failover.Context) -> bytes:
-        """Apply one write of a batch, and return its reply.
+        """Apply one write from a batch, and return the reply to that write.
 
-        Only dictionary writes can be batched. Queue items cannot, because an item's ID is its log index: all items
-        in a batch would get the same ID.
+        A batch can contain only dictionary writes. The queue uses the log index as an item's ID, so queue items in
+        the same batch would all get the same ID.
         """
         try:
             inner = read_once_untrusted(command[1:])[1] if command[:1] == number(ONCE, 1) else command
@@ -184,9 +187,9 @@ class ServiceMachine:
 
 
 def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
-    """Yield the header `form`, followed by the chunks of each snapshot in `parts`.
+    """Combine the snapshots in `parts` into one stream of chunks that starts with the header `form`.
 
-    Each chunk is prefixed with its length. A length of zero marks the end of a snapshot.
+    Each chunk of a snapshot is prefixed with its length. A length of zero marks the end of each snapshot.
     """
     yield form
     for chunks in parts:
@@ -197,7 +200,7 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
 
 
 def frames(source: ChunkReader) -> Iterator[bytes]:
-    """Read one snapshot from `source` and yield its chunks. The data must be in the format of `framed`."""
+    """Yield the chunks of the next snapshot in `source`. The `framed` function defines the format."""
     while size := source.number(4):
         source.check(size <= _FRAME_SIZE_MAX, "a chunk exceeds the size limit")
         yield source.take(size)
@@ -207,10 +210,10 @@ def frames(source: ChunkReader) -> Iterator[bytes]:
 
 
 class _PartOfMember:
-    """A proxy for a member that exposes only the service's dictionary, or only its queue.
+    """Wraps a member so that it appears to have only one component: the dictionary or the queue.
 
-    The proxy's `state` is the view of the chosen component. Its `request` method adds a prefix byte that routes
-    each command to that component.
+    The `state` property returns the view of that component. The `request` method prefixes each command with the
+    byte that selects the component.
     """
 
     def __init__(self, member: failover.Member, kind: int, name: str) -> None:

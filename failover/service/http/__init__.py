@@ -1,1 +1,5 @@
-"""A member's HTTP API. `routes` lists the endpoints, `auth` controls access and `connection` handles the I/O."""
+"""A member's HTTP API.
+
+The `routes` module lists the endpoints, the `auth` module controls access, and the `connection` module handles the
+I/O.
+"""

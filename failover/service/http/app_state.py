@@ -48,7 +48,7 @@ class AppState:
     member: failover.Member
     logs: LogStream
     stop: Callable[[], None] | None = None
-    """Shuts the member down for `POST /stop`, or None if that endpoint is disabled."""
+    """The function that `POST /stop` calls to shut the member down. If None, that endpoint is disabled."""
     clock: Callable[[], float] = field(default_factory=lambda: failover.Surroundings().clock)
     """The clock that the member uses for the timestamps in its status."""
     barrier: SharedBarrier = field(init=False)
@@ -78,7 +78,7 @@ class AppState:
 
     @contextmanager
     def counted(self) -> Iterator[None]:
-        """Count one open event stream or long poll for the duration of the block."""
+        """Count the `with` block as one open event stream or long poll, toward the limit `WAITING_MAX`."""
         self.waiting += 1
         try:
             yield
@@ -112,10 +112,12 @@ class AppState:
         return self.view
 
     async def write(self, command: bytes, request: Request | None = None) -> tuple[int, int, Reader]:
-        """Submit a command, and wait until this member's local view includes its effect.
+        """Submit a command, and wait until this member has applied it.
 
-        If `request` has an Idempotency-Key header, the command is deduplicated by that key. Returns the command's
-        log index, the reply code, and a reader for the rest of the reply.
+        If `request` has an Idempotency-Key header, a retry with the same key does not apply the command again.
+
+        Returns the command's log index, the status code from the state machine's reply, and a `Reader` for the
+        rest of that reply.
         """
         key = request.headers.get(b"idempotency-key", b"") if request else b""
         if len(key) > KEY_SIZE_MAX:

@@ -20,10 +20,10 @@ the member's heartbeats.
 """
 RESPONSE_PREFIX = b"HTTP/1.1 "
 PROBE_DELAYS_S = (0.002, 0.01, 0.04, 0.2, 0.0)
-"""The pauses, in seconds, between the probe bytes that `ClientStream.is_gone` sends to the client.
+"""Seconds to pause after each byte that `ClientStream.is_gone` sends to test the connection.
 
-A disconnected client answers a probe with a TCP reset. The disconnect is detected only if the reset arrives within
-the sum of these pauses.
+If the client has disconnected, its computer responds with a TCP reset. `is_gone` detects the disconnect only if
+the reset arrives before the last pause ends.
 """
 
 
@@ -43,7 +43,10 @@ class ClientStream:
         """Whether the client has disconnected or has shut down its sending side of the connection."""
 
     async def read_ahead(self) -> None:
-        """Read from the stream until it ends. Must run in the background while the other methods are in use."""
+        """Read from the stream into a buffer until the stream ends.
+
+        This method must run in a background task while the other methods of this class are in use.
+        """
         try:
             while data := await self._stream.receive_some(READ_AHEAD_MAX):
                 self._unread += data
@@ -69,7 +72,10 @@ class ClientStream:
         return data
 
     async def send(self, data: bytes) -> None:
-        """Send a response or a part of one, skipping any leading bytes that `is_gone` has already sent."""
+        """Send a response, or a part of a response.
+
+        `is_gone` may already have sent the first few bytes to test the connection. Those bytes are not sent again.
+        """
         skipped, self._probe_bytes_sent = self._probe_bytes_sent, 0
         assert data.startswith(RESPONSE_PREFIX[:skipped])
         await self._stream.send_all(data[skipped:])
@@ -78,9 +84,9 @@ class ClientStream:
     def move_on_at_eof(self) -> Iterator[None]:
         """Cancel the `with` block when the client disconnects or half-closes the connection.
 
-        After a half-close (the client shuts down only its sending side), the server cannot notice a later
-        disconnect by reading. A wait without a time limit must therefore end at the half-close, or it could
-        outlast the client.
+        In a half-close, the client stops sending but can still receive. The server has then already read EOF, so
+        it would not notice if the client disconnected later. A block that waits without a timeout could thus keep
+        waiting for a client that is gone.
         """
         with trio.CancelScope() as self._waiting:
             if self.at_eof:
@@ -88,14 +94,14 @@ class ClientStream:
             yield
 
     async def is_gone(self) -> bool:
-        """Return True if the client has certainly disconnected, and so cannot receive the next response.
+        """Return True if the client is known to have disconnected.
 
-        A client that has stopped sending has either disconnected or only half-closed the connection. The server
-        can tell the two cases apart only by sending data. A disconnected client answers with a TCP reset, which
-        makes the server's next send fail.
+        EOF from the client is ambiguous: the client may have disconnected, or may only have stopped sending. The
+        only way to find out is to send data. If the client has disconnected, its computer responds with a TCP
+        reset, and the server's next send fails.
 
-        Every response starts with the same bytes, so this method can send those bytes early, one at a time, as
-        probes. It does so at most once per response, and only after the client has stopped sending.
+        As test data, this method sends the start of the next response, one byte at a time. That is possible
+        because every response starts with "HTTP/1.1". The test runs only after EOF, and at most once per response.
         """
         if self.at_eof and not self._is_broken and not self._probe_bytes_sent:
             try:

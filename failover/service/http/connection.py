@@ -50,7 +50,7 @@ class Connection:
         self._scope = trio.CancelScope()
         """The cancel scope that enforces all of this connection's timeouts.
 
-        Moving the deadline of one scope is cheaper than opening a new scope for each wait.
+        Each new timeout just changes this scope's deadline, which is cheaper than opening a new scope.
         """
 
     async def run(self) -> None:
@@ -118,8 +118,8 @@ class Connection:
 
         A result of True does not prove that the client received the response.
         """
-        # Give the connection a longer timeout than the send below. If the send times out, the caller then still
-        # has time to clean up.
+        # Make the connection's timeout longer than the timeout for sending. If sending times out, the caller of
+        # this method then still has time to clean up.
         self._set_timeout(2 * RESPONSE_TIMEOUT_S)
         with trio.move_on_after(RESPONSE_TIMEOUT_S), suppress(*_DISCONNECTED):
             if not await self._client.is_gone():
@@ -193,8 +193,10 @@ def _serialize(response: Response, *, is_last: bool, without_body: bool = False)
 def _head(status: int, kind: str, second: int) -> bytes:
     """Return the status line and the headers that every response has.
 
-    The headers forbid HTTP caching and content sniffing. This function's result is memoized, and `second` (the
-    current time) is only part of the memo key. It makes the Date header change once per second.
+    The headers forbid HTTP caching and content sniffing.
+
+    `second` is the current time in whole seconds. This function's results are cached by their arguments, so
+    passing the time keeps the Date header current.
     """
     lines = (
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}",

@@ -130,8 +130,8 @@ def _etag(value: bytes) -> str:
 def _entry(key: bytes, value: bytes | None) -> dict[str, Any]:
     """Return a dictionary entry as JSON data.
 
-    A UTF-8 value is returned as a string in `value`, and any other value is encoded in `base64`. For a deleted
-    key, `value` is null.
+    If the value is valid UTF-8, it goes into the field "value" as a string. Otherwise it is Base64-encoded and
+    goes into the field "base64". For a deleted key, the field "value" is null.
     """
     entry: dict[str, Any] = {"key": key.decode("utf-8", "replace")}
     if value is None:

@@ -40,7 +40,10 @@ async def status(app: AppState, _: Request, path: str) -> Response:
 
 
 async def hand_over(app: AppState, request: Request, _: str) -> Response:
-    """Handle `POST /hand-over`: transfer the host role, to the member named by `to` if given."""
+    """Handle `POST /hand-over`: transfer the host role to another member.
+
+    The optional query parameter `to` names the new host.
+    """
     to = request.query.get("to")
     await app.member.hand_over(_find_member(app, to) if to else None)
     return json_response({"success": True}, 202)

@@ -39,7 +39,7 @@ class Stream:
     """A streaming HTTP response of server-sent events."""
 
     chunks: AsyncGenerator[bytes]
-    """The chunks of the response body. Each contains one or more complete events."""
+    """The chunks of the response body. Each chunk contains one or more complete server-sent events."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ class ProtocolSwitch:
     response: bytes
     """The serialized HTTP response to send before switching protocols."""
     run: Callable[[trio.abc.Stream], Awaitable[None]]
-    """Runs the new protocol on the stream. The connection is closed when it returns."""
+    """A function that runs the new protocol on the stream. When the function returns, the connection is closed."""
 
 
 class HttpError(Exception):

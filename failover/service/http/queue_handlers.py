@@ -1,8 +1,11 @@
 """HTTP handlers for the replicated queue: `/topic`, `/message` and `/taken`. Messages are JSON values.
 
-`GET /message/{topic}` removes a message immediately. A consumer that may crash while processing should use `POST`
-instead and acknowledge the message afterward. An unacknowledged message is redelivered when its visibility timeout
-(`hold`) expires.
+`GET /message/{topic}` returns a message and removes it immediately. The message is lost if the consumer crashes
+while processing it.
+
+To avoid that loss, a consumer can receive the message with `POST /message/{topic}`, and acknowledge it after
+processing. The message is redelivered if it is not acknowledged within the visibility timeout. The `hold` query
+parameter sets that timeout.
 """
 
 from __future__ import annotations
@@ -69,7 +72,10 @@ async def count_messages(app: AppState, request: Request, path: str) -> Response
 
 
 async def forget_topic(app: AppState, request: Request, path: str) -> Response:
-    """Handle `DELETE /topic/{topic}`: delete a topic. Messages that are already in it can still be received."""
+    """Handle `DELETE /topic/{topic}`: remove a topic from the list of topics.
+
+    The topic's messages are not deleted, and consumers can still receive them.
+    """
     command = Command((), ((_topic(from_path(path, "the topic")), None),))
     await app.write(number(TOPICS, 1) + command.encode(), request)
     return json_response({"success": True})
@@ -95,8 +101,8 @@ async def pop_message(app: AppState, request: Request, path: str) -> Response:
     message = rest.rest()
 
     async def requeue() -> None:
-        # The response did not reach the consumer, but the message has already been removed from the queue. The
-        # only way to restore it is to append it as a new message.
+        # The message was removed from the queue, but never reached the consumer. A removal cannot be undone, so
+        # append the message to the queue again.
         try:
             await app.write(_put(_topic(topic), message))
         except failover.FailoverError as error:
@@ -118,7 +124,8 @@ async def borrow_message(app: AppState, request: Request, path: str) -> Response
     item = rest.number_untrusted()
 
     async def nack() -> None:
-        # If this fails, the message is still redelivered when its visibility timeout expires.
+        # Try to return the message to the queue now. If that fails, the message is redelivered later, when its
+        # visibility timeout expires.
         with suppress(failover.FailoverError):
             await app.write(settle(GIVE_BACK, receipt, item))
 
@@ -141,10 +148,10 @@ async def keep_message(app: AppState, _: Request, path: str) -> Response:
 
 
 async def requeue_expired(app: AppState) -> None:
-    """Requeue messages that were not acknowledged in time. Runs until cancelled.
+    """Requeue messages that were not acknowledged in time. Runs until canceled.
 
-    The queue checks for expired messages only while it applies a command. When a message is overdue, the host
-    therefore submits a command just to trigger that check.
+    The queue checks for overdue messages only when it applies a command, so an idle queue would never requeue
+    them. When a message is overdue, the host therefore submits a command that only triggers the check.
     """
     time_seen, seen_at = 0, trio.current_time()
     while True:
@@ -159,10 +166,12 @@ async def requeue_expired(app: AppState) -> None:
 
 
 async def _receive_message(app: AppState, request: Request, topic: str, command: bytes) -> tuple[int, Reader]:
-    """Take the oldest message of a topic. If there is none, wait for up to `?wait=` seconds.
+    """Take the oldest message from a topic.
 
-    Returns a receipt and a reader. The receipt is the number with which the client later acknowledges the message.
-    The reader holds the message's item number in the queue, followed by the message itself.
+    If the topic is empty, wait for a message. The `wait` query parameter limits the wait, in seconds.
+
+    Returns a receipt and a `Reader`. The receipt is a number that the client needs to acknowledge the message. The
+    `Reader` contains the message's ID in the queue, followed by the message itself.
     """
     deadline = trio.current_time() + request.number("wait", 0.0, 0.0, WAIT_MAX_S)
     if request.headers.get(b"idempotency-key"):
@@ -215,9 +224,9 @@ def _put(topic: bytes, message: bytes) -> bytes:
 def _with_message(
     start: dict[str, Any], message: bytes, if_undelivered: Callable[[], Awaitable[None]]
 ) -> Response:
-    """Return a JSON object response that has the fields of `start` and a field named "message".
+    """Return a JSON response that consists of the fields in `start`, plus `message` under the key "message".
 
-    The `message` argument must already be encoded as JSON.
+    `message` must already be encoded as JSON.
     """
     head = json_response(start).body.rstrip(b"}\n")
     return Response(200, head + b', "message": ' + message + b"}\n", JSON, if_undelivered=if_undelivered)

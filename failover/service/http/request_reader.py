@@ -1,10 +1,10 @@
-"""Parses a connection's bytes into complete requests, within size limits and without doing any I/O.
+"""Parses the bytes from a connection into complete HTTP requests. Enforces size limits, and does no I/O.
 
-The h11 library does the parsing, with a new parser for each request. This module ignores the `Upgrade` header, so
-it reads the body of an upgrade request like any other body (RFC 9110, section 7.8).
+The h11 library does the parsing, with a new parser for each request. The `Upgrade` header gets no special
+treatment here: a request's body is read in the same way with or without it (RFC 9110, section 7.8).
 
-Responses have only a few fixed forms, so the server writes them without h11. That saves time in the event loop,
-which also has to send the member's heartbeats.
+The server does not use h11 to write responses. Responses have only a few fixed forms, and writing them directly is
+faster. Speed matters because the same event loop sends the member's heartbeats.
 """
 
 from __future__ import annotations

@@ -20,7 +20,11 @@ METHODS = ("GET", "HEAD", "PUT", "POST", "DELETE")
 
 
 class _RouteTable:
-    """A lookup table of routes, indexed by the literal text before and after each route's path parameter."""
+    """Finds the route that matches a request's method and path.
+
+    Each route's path is split into the text before its parameter and the text after it. For example,
+    `/taken/{id}/done` matches paths that start with `/taken/` and end with `/done`.
+    """
 
     def __init__(self, routes: tuple[Route, ...]) -> None:
         self._routes: dict[str, list[tuple[str, Route]]] = defaultdict(list)

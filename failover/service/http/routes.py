@@ -30,7 +30,10 @@ class Route:
     """The name and description of each query parameter."""
     headers: tuple[tuple[str, str], ...] = ()
     body: str = ""
-    """An example request body for the API documentation. It is labeled as JSON if it starts with `{`."""
+    """An example request body for the API documentation.
+
+    If the example starts with `{`, the documentation gives its content type as JSON.
+    """
 
     @property
     def is_safe(self) -> bool:

@@ -24,9 +24,10 @@ class SharedBarrier:
         self._ended = trio.Event()
 
     async def wait(self) -> None:
-        """Wait for the completion of a read barrier that starts after this call.
+        """Wait until a new call of `Member.read_barrier` has completed.
 
-        If the task that is running the barrier is canceled, one of the waiting tasks starts a new barrier.
+        A call that is already in progress does not count. One waiting task makes the new call on behalf of all
+        waiting tasks. If that task is canceled, another task repeats the call.
         """
         mine = self._started + 1
         while self._passed < mine:

@@ -73,7 +73,7 @@ class SharedWrites:
         return writes
 
     async def _submit(self, writes: list[_Write]) -> None:
-        """Submit a batch of writes as one request, and store each write's reply or error for its caller."""
+        """Submit a batch of writes as one request. Store the outcome in each write's `answer` or `error` field."""
         self._is_in_flight = True
         error: failover.FailoverError = failover.OutcomeUnknown(
             "the server shut down; the write may or may not have been applied"
