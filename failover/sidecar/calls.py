@@ -28,7 +28,10 @@ Object = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """The handler for one message type, with the signature that its messages are validated against."""
+    """The handler for one message type, and its parameters.
+
+    The fields of each incoming message are validated against those parameters.
+    """
 
     function: Callable[..., Any]
     parameters: Mapping[str, str]

@@ -1,4 +1,4 @@
-"""The sidecar's side of a game's connection: dispatches the game's messages, and sends responses and events."""
+"""Handles one connection from a game: dispatches its messages, and sends it responses and events."""
 
 from __future__ import annotations
 
@@ -52,9 +52,10 @@ class Game:
                     await self._connection.send(lines)
 
     def tag(self, number: int) -> bytes:
-        """Return the tag to attach to the command for this game's request with the ID `number`.
+        """Return a tag that identifies this connection and the request ID `number`.
 
-        When the command has been committed, `id_of` recovers the request ID from the tag.
+        The tag is stored with the requested command. Once the command is committed, `id_of` recovers the request
+        ID from the tag.
         """
         return self._nonce + number.to_bytes(8, "big")
 

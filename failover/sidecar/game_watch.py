@@ -50,11 +50,11 @@ class GameWatch:
 
     @property
     def _timeout_s(self) -> float:
-        """Return how many seconds the sidecar waits for a game to connect before it shuts down.
+        """Return how many seconds the sidecar keeps running while no game is connected.
 
-        EOF on standard input normally means that the parent process has exited. But standard input may also have
-        been closed from the start, by the program that launched the game. So even after EOF, the sidecar waits
-        briefly if no game has connected yet.
+        EOF on standard input normally means that the parent process has exited, so the sidecar stops waiting. The
+        exception is when no game has connected yet. Standard input might then have been closed from the start, so
+        the sidecar still waits for `GRACE_S`.
         """
         if self._had_game:
             return GRACE_S if self._has_parent else 0.0

@@ -1,8 +1,8 @@
 """Handles the players' requests while the sidecar's member is the host.
 
-By default, the sidecar proposes each request for the Raft log as soon as the request arrives. A game can choose to
-approve requests itself, by setting `decides` in its `hello` message. The sidecar then forwards each request to the
-game, and the game proposes or refuses it.
+By default, the sidecar accepts every request at once and proposes it to the Raft log. A game that wants to approve
+requests itself sets the `decides` field in its `hello` message. The sidecar then forwards each request to the
+game, which responds with a `propose` or a `refuse` message.
 """
 
 from __future__ import annotations
@@ -21,11 +21,14 @@ from failover.sidecar.state_streamer import BATCH_INTERVAL_S, unreliable_message
 PING_INTERVAL_S = 0.5
 """Seconds between the pings that the sidecar sends to its game while the member is the host.
 
-Only a game that approves requests itself (the `decides` option) is pinged. If the game does not reply within
-`Settings.alive_s`, another member becomes the host.
+The sidecar sends these pings only if the game has chosen to approve the players' requests itself. If the game does
+not reply within `Settings.alive_s`, another member becomes the host.
 """
 LOG_SIZE_MAX = 64 * 1024 * 1024
-"""The host refuses new commands once the commands since the game's last snapshot total this many bytes."""
+"""Limit on the total size of the commands stored since the game's last snapshot, in bytes.
+
+Once the limit is reached, the host refuses new commands.
+"""
 
 
 class Hosting:
@@ -70,8 +73,8 @@ class Hosting:
         """Handle the players' requests. The library calls this method each time the member becomes the host."""
         self.host = host
         try:
-            # Wait for the game before proposing anything, because the game may want to approve each request
-            # itself.
+            # Handle no requests until the game has connected. Only then does the sidecar know whether the game
+            # wants to approve each request itself.
             await self._first_connected.wait()
             async with open_unwrapping_nursery() as nursery:
                 if self._decides:
@@ -100,12 +103,12 @@ class Hosting:
             self.host.alive()
 
     def propose(self, epoch: str, body: bytes, number: int | None, tag: bytes) -> None:
-        """Propose a command that the game on the host has sent.
+        """Propose a command to the Raft log on behalf of the host's game.
 
-        If `number` is given, the command accepts the player's pending request with that number. Otherwise the game
-        issued the command itself, and can use `tag` to recognize the command once it is committed.
+        To accept a player's pending request, pass the request's number as `number`. If `number` is None, the
+        command is the game's own. The game can then recognize the committed command by `tag`.
 
-        Raises NotHost if `epoch` does not identify this member's current period as host. Raises UsageError if an
+        Raises NotHost if this member is not the host, or if `epoch` is out of date. Raises UsageError if an
         argument is invalid. In both cases, nothing is proposed.
         """
         host, request = self._find(epoch, number)
@@ -117,7 +120,8 @@ class Hosting:
     def refuse(self, epoch: str, number: int, why: str) -> None:
         """Refuse the pending request with the given number.
 
-        Raises NotHost if this member is no longer the host in `epoch`, or UsageError if the request is unknown.
+        Raises NotHost if this member is not the host, or if `epoch` is out of date. Raises UsageError if the
+        request is unknown.
         """
         _, request = self._find(epoch, number)
         assert request is not None
@@ -132,9 +136,12 @@ class Hosting:
         self._find(epoch, None)[0].send_unreliable(body, to)
 
     def _find(self, epoch: str, number: int | None) -> tuple[failover.Host, failover.Request | None]:
-        """Return the `Host` handle, and the pending request with the given number (None if `number` is None).
+        """Return the `Host` object and the pending request with the given number.
 
-        Raises NotHost if this member is not the host in `epoch`, or UsageError if the request is unknown.
+        If `number` is None, the returned request is None too.
+
+        Raises NotHost if this member is not the host, or if `epoch` is out of date. Raises UsageError if the
+        request is unknown.
         """
         if self.host is None or epoch != epoch_text(self.host.epoch):
             raise failover.NotHost(

@@ -19,7 +19,11 @@ Larger floats are left unchanged, because above 2**53 a float cannot represent e
 
 
 def read_untrusted(text: bytes) -> Any:
-    """Parse JSON. Raises MalformedBytes if it is invalid, or contains a non-finite number or a lone surrogate."""
+    """Parse JSON.
+
+    Raises MalformedBytes if `text` is not valid JSON. NaN, infinity and unpaired Unicode surrogates count as
+    invalid.
+    """
     try:
         value = json.loads(text, parse_float=_number, parse_constant=_refuse)
         if b"\\ud" in text or b"\\uD" in text:

@@ -24,7 +24,7 @@ log = logging.getLogger("failover")
 PROTOCOL = 1
 PATH = "/game"
 CONNECTIONS_MAX = 64
-"""Maximum number of concurrent connections. Besides the game, each open status page uses several."""
+"""Maximum number of concurrent connections. The game uses one, and each open status page uses several."""
 HELLO_TIMEOUT_S = 10.0
 """Seconds that a new connection has to present the token."""
 PING_TIMEOUT_S = 1.5
@@ -33,7 +33,10 @@ PING_TIMEOUT_S = 1.5
 If it does not answer in time, the new connection replaces it.
 """
 LINGER_S = 1.0
-"""Seconds to keep reading from a connection after a fatal error, so that the game receives the error message."""
+"""Seconds to keep a connection open after a fatal error, discarding any input.
+
+Closing at once could reset the connection before the game has read the error message.
+"""
 RECEIVE_SIZE = 65_536
 
 

@@ -3,9 +3,9 @@
 The sidecar does not interpret the game's commands. Each member stores the latest snapshot from its own game, and
 the commands that came after that snapshot.
 
-Games take their snapshots at different times, so the stored data differs from member to member. A hash of that
-data would differ too. To check that they agree, members instead compare a running hash of all commands ever
-applied.
+Each player's game takes its snapshots at different times, so the members store different data. The members
+therefore cannot detect divergence by comparing hashes of that data. Instead, they compare a running hash of all
+commands ever applied.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from failover.machines.coding import Reader, number, sized
 from failover.service.state import ServiceMachine, ServiceView, framed, frames
 
 COMMAND, DIGEST = 20, 21
-"""The first byte of a game command and of a digest report, respectively.
+"""The values of a command's first byte: `COMMAND` for a game command, `DIGEST` for a hash of a game's state.
 
-All other commands belong to `failover.service.state`. These values are stored in the Raft log and must never
-change.
+A command with any other first byte is handled by `failover.service.state`. These values are stored in the Raft log
+and must never change.
 """
 TAG_SIZE_MAX = 16
 BODY_SIZE_MAX = 65_000
@@ -70,9 +70,9 @@ def command(tag: bytes, body: bytes) -> bytes:
 
 
 def parts_untrusted(data: bytes) -> tuple[bytes, bytes]:
-    """Return the tag and the body of a game command.
+    """Split an encoded game command into its tag and its body.
 
-    `data` is the output of `command()` without its first byte. Raises MalformedBytes if `data` is invalid.
+    `data` must not include the leading `COMMAND` byte. Raises MalformedBytes if `data` is invalid.
     """
     reader = Reader(data)
     return reader.sized_untrusted(TAG_SIZE_MAX, 1), reader.rest()
@@ -83,10 +83,12 @@ class GameLog:
 
     def __init__(self) -> None:
         self.first = 0
-        """Number of commands that the game's snapshot has replaced. `records` holds the later commands."""
+        """Number of commands that the game's latest snapshot includes. `records` holds the commands after
+        those.
+        """
         self.records: list[bytes] = []
         self.size = 0
-        """Total size of `records` in bytes, plus `ENTRY_COST` for each."""
+        """Total size of `records` in bytes, including `ENTRY_COST` bytes of overhead per record."""
         self.state: tuple[bytes, ...] = ()
         """The parts of the game's latest snapshot. If empty, the game starts from its initial state."""
         self.state_index = 0
@@ -100,11 +102,14 @@ class GameLog:
 
     @property
     def end(self) -> int:
-        """Total number of game commands ever applied, including those that a snapshot has since replaced."""
+        """Total number of game commands ever applied, including those that were discarded after a snapshot."""
         return self.first + len(self.records)
 
     def apply(self, data: bytes, context: failover.Context) -> bytes:
-        """Append a command for the game to apply, and return the reply."""
+        """Append a command to this log, from which the game will receive it.
+
+        Returns the reply for the sender: `DONE`, or `MALFORMED` if the command cannot be parsed.
+        """
         try:
             tag, body = parts_untrusted(data)
         except failover.MalformedBytes:
@@ -166,8 +171,11 @@ def _parts(head: bytes, state: tuple[bytes, ...], records: tuple[bytes, ...]) ->
 class DigestComparison:
     """Compares hashes (digests) of the players' game states, to detect games that have diverged.
 
-    Only the digests for the most recently reported log index are kept. They do not affect the replicated state, so
-    snapshots omit them. A member that joins late therefore misses the earlier reports, which is harmless.
+    Each game reports its digest as of some log index. This class keeps only the digests for the highest index so
+    far.
+
+    The digests do not affect the replicated state, so snapshots omit them. A member that starts from a snapshot
+    therefore misses earlier digests, which is harmless.
     """
 
     def __init__(self) -> None:
@@ -220,8 +228,8 @@ class SidecarMachine:
     def view(self) -> ServiceView:
         """Return a view of the state of the embedded `ServiceMachine`.
 
-        Creating the view also notifies the service's change listeners. The sidecar relies on this notification to
-        send new commands to the game.
+        As a side effect, this method notifies the listeners that are waiting for state changes. That notification
+        is what prompts the sidecar to send new commands to the game.
         """
         return self._service.view()
 

@@ -35,23 +35,24 @@ class Messages:
     async def request(self, id: int, body: Any) -> object:  # noqa: A002 - the field's name in the protocol
         """Submit `body` as a command, which every player's game then applies.
 
-        If the request succeeds, the sidecar sends no `answer` message. Instead, the game receives the committed
-        command in a `command` message whose ID is `id`.
+        A successful request gets no `answer` message. Instead, the game receives the committed command in a
+        `command` message, which carries the same `id` as the request.
         """
         await self._member.request(command(self._game.tag(id), _encode_body(body, BODY_SIZE_MAX)))
         return ANSWERED
 
     def snapshot(self, index: int, part: str, more: bool = False) -> None:
-        """Receive one part of the snapshot that the sidecar has requested from the game.
+        """Handle one part of a snapshot that the game sends at the sidecar's request.
 
-        `index` is the log index that the sidecar's request named. `more` is false for the last part.
+        `index` must be the log index for which the snapshot was requested. `more` is true if more parts follow.
         """
         self._streamer.snapshot_part(index, part, more=more)
 
     async def digest(self, index: int, digest: str) -> None:
-        """Receive a hash of the game's state as of log index `index`.
+        """Handle the game's report of a hash of its state at log index `index`.
 
-        The hash is compared with the hashes from the other players' games. Equal states must have equal hashes.
+        The sidecar compares the hash with those that the other players' games report for the same index. Equal
+        states must have equal hashes.
         """
         short = hashlib.blake2b(json_text.encode(digest), digest_size=16).digest()
         await self._member.request(number(DIGEST, 1) + number(index) + short)
@@ -69,7 +70,7 @@ class Messages:
     def propose(self, epoch: str, body: Any, request: int | None = None, id: int | None = None) -> object:  # noqa: A002
         """Propose a command for every player's game to apply. Only the host can send this message.
 
-        To accept a player's pending request with this command, set `request` to the number of that request.
+        To accept a pending request from a player, pass the number of that request in the `request` field.
         """
         tag = b"" if id is None else self._game.tag(id)
         self._hosting.propose(epoch, _encode_body(body, BODY_SIZE_MAX), request, tag)
@@ -101,10 +102,10 @@ class Messages:
         return await self._member.invite(uses=uses, expires_s=expires_s)
 
     async def short_code(self, uses: int = 1, valid_s: float = 600.0, listed: str = "") -> str:
-        """Create and return a short code with which players on this LAN can join.
+        """Create and return a short code that lets players on this LAN join.
 
-        If `listed` is not empty, the game is also advertised on the LAN, with `listed` as its title. Other players
-        can then find the game by sending a `games` message.
+        `listed` is an optional title under which to advertise the game on the LAN. To find advertised games,
+        another player's game sends a `games` message to its own sidecar.
         """
         return await self._member.short_code(uses=uses, valid_s=valid_s, listed=listed)
 

@@ -27,7 +27,7 @@ class Session:
     member: failover.Member
     machine: SidecarMachine
     nursery: trio.Nursery
-    """Runs tasks that are cancelled when the member stops."""
+    """The nursery for background tasks. Its tasks are canceled when the member stops."""
     dictionary: Dictionary[str, bytes] = field(init=False)
     events: deque[Object] = field(default_factory=lambda: deque(maxlen=EVENTS_MAX))
     """Events that have not been sent to the game yet. When the queue is full, the oldest is dropped."""

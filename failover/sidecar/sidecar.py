@@ -72,7 +72,10 @@ class Sidecar:
         self._is_open = False
         """Whether a member has been opened or is being opened."""
         self._settled = trio.Event()
-        """Set once the attempt to open the member at startup has finished, or if no such attempt is needed."""
+        """Set when the sidecar has finished trying to open the member at startup.
+
+        The event is also set if there is no cluster to open at startup.
+        """
         self._failure: failover.FailoverError | None = None
         """The error that prevented opening the member at startup, if any."""
         self._failure_reported = trio.Event()
@@ -151,8 +154,8 @@ class Sidecar:
     ) -> None:
         """Open the member, and run it until it leaves the cluster.
 
-        If another member has called `continue_alone`, this member stops with `Superseded`. It is then reopened, so
-        that it rejoins the cluster.
+        If another member has continued the game without this one (`continue_alone`), this member stops with
+        `Superseded`. This method then reopens the member so that it rejoins the cluster.
         """
         with open_log() as logs:
             while True:
@@ -250,7 +253,7 @@ class Lobby:
     ) -> None:
         """Join a cluster with a ticket or a short code, or create a new cluster if `create` is true.
 
-        `found` is the name of `create` in earlier releases.
+        The `found` parameter is an old alias for `create`.
         """
         await self._sidecar.open(ticket, name, create=create or found)
 

@@ -44,7 +44,7 @@ STATE_SIZE_MAX = 64 * 1024 * 1024
 BATCH_INTERVAL_S = 0.005
 """Seconds between batches of unreliable messages, so that messages from many players share one write."""
 POLL_INTERVAL_S = 0.5
-"""Seconds between checks for changes to the list of members or to which members are connected."""
+"""Seconds between checks for members that have joined, left, connected or disconnected."""
 
 
 class StateStreamer:
@@ -57,7 +57,7 @@ class StateStreamer:
         self._wakeup = trio.Event()
         self._restores = -1
         self._sent_count = 0
-        """Number of commands that the game's state includes, whether sent one by one or as part of a snapshot."""
+        """Number of commands that have been sent to the game, counting those included in a snapshot."""
         self._index = 0
         """Raft log index of the last command that the game has received."""
         self._tree: Tree[bytes] = Tree()
@@ -71,9 +71,10 @@ class StateStreamer:
         """Whether this member has applied everything that was committed before the game connected."""
         self._is_ready = False
         self._pending_snapshot: tuple[int, int] | None = None
-        """The position (number of commands, log index) at which the game was asked for a snapshot.
+        """The position of the snapshot that the game has been asked for, or None if no snapshot is pending.
 
-        None if the sidecar is not waiting for a snapshot.
+        The position is a pair: the number of commands that the snapshot will include, and the log index of the
+        last of those commands.
         """
         self._parts: list[bytes] = []
 
@@ -121,10 +122,10 @@ class StateStreamer:
                 yield {"type": "diverged", "index": index, "members": to_json_value(differing)}
 
     def _restored(self) -> Iterator[Object]:
-        """Yield the latest snapshot as `restore` messages, or nothing if the game does not need it.
+        """Yield the `restore` messages that carry the latest snapshot to the game, if the game needs it.
 
-        The game needs the snapshot when it has just connected, and after this member has installed a snapshot from
-        the host.
+        The game needs the snapshot in two cases: the game has just connected, or this member has just replaced its
+        own state with a snapshot from the host.
         """
         log = self._log
         if self._restores == log.restores:
@@ -181,9 +182,9 @@ class StateStreamer:
             yield {"type": "keys", "keys": found}
 
     def snapshot_part(self, index: int, part: str, *, more: bool) -> None:
-        """Receive one part of the snapshot that was requested from the game.
+        """Collect one part of the snapshot that the game is sending.
 
-        After the last part, the snapshot is stored and the commands that it includes are discarded.
+        When the last part arrives, store the snapshot and discard the commands that it includes.
         """
         if self._pending_snapshot is None or self._pending_snapshot[1] != index:
             raise failover.UsageError(f"no snapshot was requested at index {index}")
@@ -196,8 +197,8 @@ class StateStreamer:
             self._pending_snapshot = None
 
     async def _wait_until_current(self) -> None:
-        # `Closed` means that the member stopped during the wait. It can be ignored here, because the sidecar
-        # reacts to the member's `Stopped` event elsewhere, for example by rejoining.
+        # Ignore `Closed`, which is raised if the member stops during the wait. The sidecar handles the stop
+        # elsewhere, when it receives the member's `Stopped` event.
         with suppress(failover.Closed):
             await self._session.member.read_barrier()
             self._is_current = True

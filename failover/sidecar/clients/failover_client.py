@@ -66,7 +66,9 @@ class SidecarGame:
         return None
 
     def decide(self, request: Message) -> None:
-        """Decide on a player's request, by sending the sidecar a `propose` or a `refuse` message.
+        """Accept or refuse a player's request.
+
+        To accept the request, send the sidecar a `propose` message. To refuse it, send a `refuse` message.
 
         This method is called only on the host, and only if you passed `decides=True` to `start`.
         """
@@ -94,7 +96,10 @@ class SidecarGame:
         To change a key, call `await ask("write", write={"key": value})`.
         """
         self.epoch: str | None = None
-        """The ID of this player's current period as host (its epoch), or None if this player is not the host."""
+        """The current epoch if this player is the host, or None otherwise.
+
+        An epoch is an ID that changes each time a player becomes the host.
+        """
         self._process: asyncio.subprocess.Process | None = None
         self._writer: asyncio.StreamWriter | None = None
         self._pending_responses: dict[int, asyncio.Future[Any]] = {}
@@ -204,10 +209,10 @@ class SidecarGame:
             self.on_message(message)
 
     def _apply(self, message: Message) -> None:
-        """Call `apply` for a command. If this game sent the command, pass the result to the waiting call.
+        """Call `apply` for a command. If this game sent the command, make its `request` call return the result.
 
-        If `apply` raises an exception, the game keeps running and the sender's request fails. The games stay
-        consistent, because `apply` is deterministic and so raises the same exception in each game.
+        If `apply` raises an exception, the sender's request fails, but the game keeps running. `apply` is
+        deterministic, so it fails in the same way for every player, and their states stay identical.
         """
         value = None
         try:
