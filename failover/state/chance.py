@@ -1,11 +1,11 @@
 """Deterministic random numbers for state machines.
 
-The seed is derived from the command's log index, its timestamp, and the host's epoch (the ID of one period as
-host).
+The seed is derived from the command's log index, timestamp and epoch. The epoch is an ID that changes each time a
+member becomes the host.
 
-These numbers are meant for games among friends. A host that runs modified code can choose the timestamp, and so
-control the numbers. Tamper-proof randomness needs a seed from every player; see docs/explanation/hexhold.md for an
-example.
+These numbers are suitable only if the players trust each other. A host that runs modified code can choose the
+timestamp, and so control the numbers. Tamper-proof randomness needs a seed from every player; see
+docs/explanation/hexhold.md for an example.
 """
 
 from __future__ import annotations

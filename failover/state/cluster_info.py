@@ -50,7 +50,10 @@ ANCESTORS_MAX = 8
 When the list is full, the oldest entry is dropped.
 """
 FORMER_MAX = 16
-"""The maximum size of `ClusterInfo.former`, which holds the members that `continue_alone` excluded."""
+"""The maximum number of members in `ClusterInfo.former`.
+
+That field lists the members that were left behind when another member called `continue_alone`.
+"""
 
 ADMITTED, DONE = b"admitted", b"done"
 
@@ -107,8 +110,8 @@ class ClusterInfo:
     def admits(self, action: Admit, unix_now: float) -> bool:
         """Return whether the member named in `action` is allowed to join.
 
-        A new member needs an open invite. No invite is needed for a current member, or for one that was excluded
-        when another member called `continue_alone`.
+        A new member needs an open invite, but a current member does not. A member also needs no invite if it was
+        left behind when another member called `continue_alone`.
         """
         if action.info.member in self.members or action.info.member in self.former:
             return True
@@ -144,8 +147,9 @@ class ClusterInfo:
                 return replace(self, members=self.members | {action.info.member: action.info.sanitized()}), DONE
 
             case UpgradeVersion():
-                # A member may have restarted with an older program since the host proposed this upgrade. Upgrade
-                # only as far as all members support now.
+                # The host proposed this upgrade when all members supported it, but a member might have restarted
+                # with an older program since then. Upgrade only to the highest version that all members still
+                # support.
                 known = self.supported_by_all()
                 version = max(self.version, min(action.version, known.version))
                 return replace(self, version=version, level=max(self.level, min(action.level, known.level))), DONE
@@ -175,10 +179,10 @@ class ClusterInfo:
         )
 
     def _after_departing(self, action: RemoveMember) -> ClusterInfo:
-        """Return the metadata after a member has left or was removed.
+        """Return the metadata that results from a member leaving or being removed.
 
-        That member still knows the shared secrets, so they are marked for rotation. If the member was removed by
-        another member, all invites are closed as well.
+        The departed member still knows the shared secrets, so the result records that they must be replaced. If
+        the member did not leave voluntarily, all invites are closed as well.
         """
         return replace(
             self,
@@ -189,10 +193,10 @@ class ClusterInfo:
         )
 
     def _after_rotating(self, secrets: Secrets) -> ClusterInfo:
-        """Return the metadata with the new shared secrets, or unchanged if new secrets are not needed.
+        """Return the metadata with `secrets` as the newest shared secrets.
 
-        After a member leaves, both the host and its successor might propose new secrets. The first proposal is
-        applied, and the second is ignored.
+        If no new secrets are needed, return the metadata unchanged. That can happen after a host migration, when
+        both the old and the new host have proposed new secrets. Only the first proposal takes effect.
         """
         if not self.are_new_secrets_due or secrets.version != self.secrets[0].version + 1:
             return self
@@ -213,8 +217,8 @@ class ClusterInfo:
         members, invites = self.members | {action.info.member: action.info.sanitized()}, self.invites
         former = _without(self.former, action.info.member)
         if (invite := invites.get(action.invite)) is not None:
-            # Keep the invite even if it is now used up. If the host's response is lost, the joining member retries
-            # with the same invite.
+            # Keep the invite even if it is now used up. The joining member might miss the host's response, and
+            # would then need the same invite to retry.
             invites = invites | {action.invite: replace(invite, uses=max(0, invite.uses - 1))}
         return replace(self, members=members, invites=invites, former=former), ADMITTED
 
@@ -235,7 +239,8 @@ class Invite:
     fingerprint: str
     """Eight hex digits that identify the invite.
 
-    To match a ticket to its invite, compare them with the digits that `failover ticket` prints for the ticket.
+    The `failover ticket` command prints the same digits for this invite's ticket. Use them to find out which
+    invite a ticket belongs to.
     """
     uses: int
     """How many more members can join with this invite."""

@@ -1,12 +1,14 @@
-"""Two tables that ensure that a retried request is applied only once.
+"""Two tables that prevent a retried request from being applied twice.
 
 Both tables are part of the replicated state.
 
-`ClientSessions` detects retries within one run of a member's process. Each member numbers its requests, and
-acknowledges the replies that it has received. If a request was already applied, a retry gets the cached reply. A
-request is ignored if its reply was already acknowledged, or if it comes from an earlier run of the process. The
-design follows section 6.3 of the Raft dissertation, except that sessions do not expire. Instead, each reply is
-discarded once it is acknowledged.
+`ClientSessions` detects retries within a session, which lasts until the member's process restarts. Each member
+numbers its requests, and acknowledges the replies that it has received. The table caches each reply until the
+reply is acknowledged.
+
+A retry of an applied request gets the cached reply. If the member has already acknowledged that reply, the retry
+is ignored. Requests from an earlier session are ignored too. The design follows section 6.3 of the Raft
+dissertation, except that sessions do not expire.
 
 `IdempotencyTable` detects retries even after the sender has restarted, but only for requests that carry an
 idempotency key.
@@ -25,10 +27,10 @@ from failover.state.log_records import Caller, IdempotencyKey
 OUTSTANDING_MAX = 64
 """The most requests that one member may have in flight."""
 WINDOW = 2 * OUTSTANDING_MAX
-"""How many consecutive request numbers are accepted from one member at a time.
+"""The size of the sliding window of request numbers that are accepted from one member.
 
-The range starts at the oldest request whose reply the member has not acknowledged. It also limits the number of
-cached replies. Even at the maximum size of 64 KiB per reply, one member's replies take at most 8 MiB.
+The window starts at the oldest request whose reply the member has not acknowledged. Only replies within the window
+are cached. A reply is at most 64 KiB, so one member's cached replies take at most 8 MiB.
 """
 
 
@@ -52,16 +54,17 @@ class ClientSessions:
     def is_new(self, caller: Caller) -> bool:
         """Return whether the request identified by `caller` should be applied.
 
-        It should not be applied if it is a duplicate, or if its number is too far ahead (see `WINDOW`).
+        The result is False for a duplicate. It is also False if the request's number lies beyond the accepted
+        range (see `WINDOW`).
         """
         session = self._sessions.get(caller.member)
         if session is None or caller.session > session.session:
             return True
         if caller.session < session.session or caller.number < session.answered_below:
             return False
-        # Each request carries its sender's `answered_below`, but this table learns the value only from requests
-        # that reach the log. Refused and abandoned requests never do, so the stored value can lag behind. Use the
-        # higher value.
+        # The window of accepted request numbers starts at `answered_below`. The table's copy of that value can be
+        # out of date, because refused and abandoned requests never reach the log to update it. This request
+        # carries its own copy, so use the higher of the two values.
         below = max(session.answered_below, caller.answered_below)
         return caller.number not in session.replies and caller.number < below + WINDOW
 
@@ -107,8 +110,8 @@ class ClientSessions:
     ) -> None:
         """Replace the table with the output of `dump`.
 
-        If `with_replies` is false, only the request numbers are loaded, without the cached replies. A witness (a
-        member that only votes) needs no replies, because it never answers requests.
+        If `with_replies` is false, the request numbers are loaded but the cached replies are dropped. This option
+        is for a witness, which only votes and never answers requests.
         """
         self._sessions = {
             member: _Session(session, below, {n: reply if with_replies else b"" for n, reply in replies})
@@ -119,11 +122,14 @@ class ClientSessions:
 KEYS_MAX = 256
 """The maximum number of idempotency keys that are remembered for each member.
 
-After a restart, a member may retry the requests that it had in flight. This limit is four times `OUTSTANDING_MAX`,
-so the table still holds the keys of those requests.
+After a restart, a member might retry the requests that it had in flight, so the table must still hold their keys.
+There are at most `OUTSTANDING_MAX` such requests, and this limit is four times that number.
 """
 KEPT_BYTES_MAX = 4 * 1024 * 1024
-"""The size limit of the idempotency table for all members together, including keys, replies and overhead."""
+"""The maximum size of the whole idempotency table, in bytes.
+
+The size includes the keys and cached replies of all members, plus a fixed overhead per entry.
+"""
 _ENTRY_OVERHEAD = 200
 """The approximate memory overhead of one table entry, in bytes."""
 
@@ -138,9 +144,9 @@ class KeyStatus(Enum):
     MISUSED = "misused"
     """The key was already used for a request with a different body."""
     UNKNOWN = "unknown"
-    """The key is too old for the table to tell whether its request was applied.
+    """The key is so old that the table cannot tell whether its request was applied.
 
-    The table has evicted this key or a newer one.
+    A key is too old if the table has already evicted that key, or a newer key from the same member.
     """
 
 
@@ -161,7 +167,7 @@ class _Keys:
     size: int = 0
 
     def add(self, key: bytes, kept: _CachedReply) -> int:
-        """Cache a reply under an idempotency key, and return the new entry's size in bytes, including overhead."""
+        """Cache a reply under an idempotency key, and return the number of bytes by which `size` grew."""
         self.kept[key] = kept
         self.size += (size := _size(key, kept))
         return size
@@ -184,15 +190,15 @@ class IdempotencyTable:
 
     The replies stay cached even if the requesting member restarts.
 
-    Each new key from a member is greater than its earlier keys (see `Member.new_key`). The table evicts a member's
-    smallest key first, and remembers the greatest key that it has evicted. That is enough to handle a key that is
-    not in the table:
+    Each member generates its keys in increasing order (see `Member.new_key`). The table evicts a member's smallest
+    key first, and remembers the greatest key that it has evicted. A key that is not in the table is handled as
+    follows:
 
-    - If the key is greater than every evicted key, it is certainly new, and its request is applied.
-    - Otherwise, the request might have been applied before its key was evicted. The request is not applied.
+    - If the key is greater than every evicted key, it must be new. Its request is applied.
+    - Otherwise, the key might have been used and then evicted. To be safe, its request is not applied.
 
-    RIFL (SOSP 2015) orders a client's requests for the same reason. Payment APIs expire keys after a fixed time
-    instead, so they apply a very late retry a second time.
+    Ordered keys thus ensure that even a very late retry is not applied twice. RIFL (SOSP 2015) uses the same
+    technique. Payment APIs, by contrast, forget a key after a fixed time and then treat a retry as a new request.
     """
 
     def __init__(self) -> None:
@@ -221,8 +227,8 @@ class IdempotencyTable:
     def add(self, member: MemberId, idempotency_key: IdempotencyKey, reply: bytes) -> None:
         """Cache the reply to a newly applied request, and evict old idempotency keys if a limit is exceeded.
 
-        If the whole table is too large, it evicts the oldest key of the member that uses the most space. A member
-        that floods the table with requests therefore loses only its own keys.
+        While the table is too large, this method finds the member that uses the most space, and evicts that
+        member's oldest key. A member that floods the table therefore cannot push out the keys of other members.
         """
         keys = self._members.setdefault(member, _Keys())
         self._size += keys.add(idempotency_key.key, _CachedReply(idempotency_key.asked, reply))

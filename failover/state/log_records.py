@@ -1,9 +1,9 @@
-"""The types of record that log entries contain, and their encoding.
+"""The record types that are stored in Raft log entries, and their encoding.
 
-To Raft, the content of a log entry is opaque bytes. This module defines what the bytes mean.
+Raft treats the content of a log entry as opaque bytes. This module defines what the bytes mean.
 
-A record holds the outcome of a decision that the host has already made. Applying the record needs no further
-decision, so it has the same effect on every member.
+The host makes all decisions before it writes a record, and the record holds only the outcome. Applying a record
+therefore has the same effect on every member.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ LIFETIME_MAX_S = 2**62
 The limit ensures that the expiry time (the current time plus the lifetime) fits in a signed 64-bit integer.
 """
 TERMS_MAX = 8
-"""The maximum length of `Ancestor.terms`: how many Raft terms are recorded when the history forks."""
+"""The maximum number of Raft terms that `Ancestor.terms` records."""
 FEATURE_LEVEL = 1
 """This library's feature level: the version number of its log format.
 
@@ -59,14 +59,14 @@ Addresses = Annotated[tuple[Annotated[str, MaxSize(ADDRESS_SIZE_MAX)], ...], Max
 
 @immutable
 class Versions:
-    """The game rules versions and the library feature level that a member's program supports."""
+    """The versions of the game rules and of the log format that a member's program supports."""
 
     newest: Version = 1
     """The newest rules version that the member's state machine supports."""
     oldest: Version = 1
     """The oldest rules version that the member's state machine supports."""
     level: Level = FEATURE_LEVEL
-    """The feature level of the member's library, which determines the kinds of log record that it understands."""
+    """The newest version of the log format that the member's library understands (see `FEATURE_LEVEL`)."""
 
 
 @immutable
@@ -120,24 +120,29 @@ class TermEnd:
 
 @immutable
 class Ancestor:
-    """An earlier branch of the cluster's history, and the point at which `continue_alone` forked from it."""
+    """An earlier branch of the cluster's history, and the point at which a newer branch forked from it.
+
+    The history forks when a member calls `continue_alone`.
+    """
 
     generation: Generation
     index: LogIndex
     """The index of the last log entry before the fork. Both branches share the log up to this index."""
     terms: Annotated[tuple[TermEnd, ...], MaxSize(TERMS_MAX)]
-    """The last log index of each recent Raft term before the fork, newest term first.
+    """The most recent Raft terms before the fork, newest first, each with the index of its last log entry.
 
-    These indexes give the term of each recent entry, which is enough to check whether another log matches this
-    one. If two logs have the same term at an index, they are identical up to that index (Raft paper, section 5.3).
+    This list determines the term of every recent entry, so it can be used to compare another member's log with
+    this branch. If two logs have the same term at an index, they are identical up to that index (Raft paper,
+    section 5.3).
     """
 
 
 @immutable
 class NewGeneration:
-    """The log record that `continue_alone` writes to start a new branch of the cluster's history.
+    """The log record that starts a new generation: a new branch of the cluster's history.
 
-    Such a branch is called a generation. The same log entry makes `founder` the only member of the cluster.
+    A member writes this record when it calls `continue_alone`. That member, `founder`, becomes the only member of
+    the cluster.
     """
 
     generation: Generation
@@ -159,7 +164,7 @@ class Caller:
     number: int
     """The request's sequence number within the session, starting at 1."""
     answered_below: int
-    """The sender no longer needs the reply to any request with a lower number than this value.
+    """The sender no longer needs the replies to requests whose numbers are below this value.
 
     Those replies can be dropped from the cache.
     """
@@ -201,7 +206,7 @@ class KeyedCommand:
 
 @immutable
 class OpenInvite:
-    """The log action that opens an invite. Any joiner that knows the invite's secret can then be admitted."""
+    """Opens an invite, which lets new members join if they know the invite's secret."""
 
     invite: Key
     secret: Key = field(repr=False)
@@ -219,11 +224,11 @@ class OpenInvite:
 class OpenInviteFor:
     """Asks the host to open an invite that expires after a given number of seconds.
 
-    The request gives a duration instead of an expiry time, because the requester's clock may be wrong by hours.
-    The host converts the request to an `OpenInvite`, using its own clock. This class therefore never appears in
-    the log, and needs no entry in `MIN_LEVEL`.
+    The request gives a duration instead of an expiry time, because the requester's clock might be wrong by hours.
+    The host computes the expiry time from its own clock, and writes an `OpenInvite` to the log.
 
-    A host that runs an older version of the library refuses the request.
+    An `OpenInviteFor` is never written to the log, so it needs no entry in `MIN_LEVEL`. A host whose library is
+    too old to know this type refuses the request.
     """
 
     invite: Key
@@ -233,7 +238,10 @@ class OpenInviteFor:
     """The invite's lifetime in seconds; 0 means that it never expires."""
 
     def from_now(self, unix_now: float) -> OpenInvite:
-        """Return the equivalent `OpenInvite`, with the lifetime counted from `unix_now`."""
+        """Convert this request to an `OpenInvite` that expires `lifetime_s` seconds after `unix_now`.
+
+        If `lifetime_s` is 0, the invite never expires.
+        """
         expires_at = math.ceil(unix_now) + self.lifetime_s if self.lifetime_s else 0
         return OpenInvite(self.invite, self.secret, self.uses, expires_at)
 
@@ -255,9 +263,10 @@ class Admit:
 
 @immutable
 class AdmitWitness(Admit):
-    """Admits a witness as a new member.
+    """Admits a new member as a witness: a member that votes but keeps no application state.
 
-    This is a separate kind of action so that an older host, which does not support witnesses, refuses it.
+    This action has its own type because older versions of the library do not support witnesses. A host that runs
+    such a version does not recognize the type, and refuses the request.
     """
 
 
@@ -265,9 +274,9 @@ class AdmitWitness(Admit):
 class RemoveMember:
     """Removes a member from the cluster, and records that the shared secrets must be replaced.
 
-    The same log entry changes the Raft membership. A departing voter still receives that entry, because the
-    membership change needs its vote. The new secrets are therefore sent in a later entry, which the departing
-    member does not receive.
+    The log entry that holds this action also changes the Raft membership. A departing voter still receives the
+    entry, because its acknowledgment counts toward committing the change. The entry therefore must not contain the
+    new secrets. They follow in a later entry, which the departing member does not receive.
     """
 
     member: MemberId
@@ -281,7 +290,7 @@ class RemoveMember:
 
 @immutable
 class UpdateAddresses:
-    """Updates the addresses and the supported versions that the cluster has on record for a member."""
+    """Updates a member's addresses and supported versions in the cluster metadata."""
 
     info: MemberInfo
 
@@ -290,7 +299,7 @@ class UpdateAddresses:
 class NewSecrets:
     """Replaces the cluster's shared secrets with new ones that the host generated.
 
-    Members that have left the cluster cannot decrypt the traffic that follows.
+    Former members do not know the new secrets, so they cannot decrypt later traffic.
     """
 
     secrets: Secrets
@@ -300,7 +309,7 @@ class NewSecrets:
 class UpgradeVersion:
     """Upgrades the cluster to newer versions of the game rules and of the library's log format.
 
-    If some member supports only a lower version when this action is applied, the upgrade stops at that version.
+    Each version is capped at the highest one that all members support when this action is applied.
     """
 
     version: Version
@@ -337,9 +346,9 @@ def encode_host_command(time_us: int, body: bytes) -> bytes:
 
 
 def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
-    """Decode a record that has the fixed layout written by `encode_host_command`.
+    """Decode a record that `encode_host_command` produced. This is a fast path for that one layout.
 
-    Returns None for any other record, which the caller must then decode with the general `RECORDS` codec.
+    Returns None if the record has a different layout. In that case, decode the record with `RECORDS`.
     """
     if len(record) < _HEADER_SIZE:
         return None
@@ -351,12 +360,13 @@ def decode_host_command_untrusted(record: bytes) -> AppCommand | None:
 
 
 def is_app_command(record: bytes) -> bool:
-    """Return True if `record` is certainly an `AppCommand`, judging only by its first two bytes.
+    """Return True if the first two bytes of `record` show that it is an `AppCommand`.
 
-    An `AppCommand` is a short CBOR array whose first item is 2. False does not rule out an `AppCommand`, because
-    CBOR also allows longer encodings of the same array.
+    An `AppCommand` is encoded as a short CBOR array that starts with the type number 2. CBOR also allows longer
+    encodings of the same array, which this function does not recognize. A result of False is therefore
+    inconclusive.
 
-    This check saves the 3 microseconds that decoding a record takes. The savings add up, because nearly all
+    This check avoids decoding the record, which takes 3 microseconds. The savings add up, because nearly all
     records in a long log are application commands.
     """
     return record[1:2] == b"\x02" and record[0] >> 3 in (0b10000, 0b10001, 0b10010)
@@ -397,10 +407,10 @@ MIN_LEVEL: Mapping[type, int] = {
     KeyedCommand: 1,
     AdmitWitness: 1,
 }
-"""Maps each type of log record and action to the `FEATURE_LEVEL` that introduced the type.
+"""Maps each type of record or action to the log format version (`FEATURE_LEVEL`) that introduced it.
 
-The host does not write a type to the log until the cluster has upgraded to the level listed here.
+The host does not write a record of a given type until the cluster has upgraded to that type's version.
 
-To add a type, increment `FEATURE_LEVEL` and list the type with the new level. Increment the level only once per
-release. Never change the level of an existing type.
+To add a type, increment `FEATURE_LEVEL` and list the type here with the new value. Increment `FEATURE_LEVEL` at
+most once per release. Never change the value for an existing type.
 """

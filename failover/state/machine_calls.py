@@ -19,20 +19,20 @@ from failover.ids import LogIndex
 log = logging.getLogger("failover")
 
 CHUNK_BUDGET_S = 0.005
-"""How long `StateMachine.snapshot` should take at most to produce one chunk, in seconds.
+"""The time budget for `StateMachine.snapshot` to produce one chunk, in seconds.
 
-The member cannot send heartbeats during that time. The limit is well below 20 ms, the heartbeat interval of
-`Settings.wired()`.
+The member cannot send heartbeats while a chunk is being produced. The budget is therefore well below the heartbeat
+interval, which is only 20 ms with `Settings.wired()`.
 """
 SLOW_CHUNKS_TO_WARN = 5
-"""Warn after this many consecutive snapshot chunks have exceeded `CHUNK_BUDGET_S`.
+"""Log a warning when this many snapshot chunks in a row have each taken longer than `CHUNK_BUDGET_S`.
 
-Fewer slow chunks could just mean that the computer is busy.
+An occasional slow chunk is not reported, because the computer might just be busy.
 """
 VERY_SLOW_CHUNK_S = 0.05
-"""Warn if producing a single snapshot chunk takes longer than this many seconds.
+"""Log a warning if producing a single snapshot chunk takes longer than this many seconds.
 
-With short timeouts, one such stall can almost make the host lose its role.
+If the cluster uses short timeouts, a stall of this length is nearly enough to cause a host migration.
 """
 
 
@@ -50,8 +50,8 @@ class wrap_machine_errors:  # noqa: N801  # used like a function
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        # The library's own errors, such as a storage failure, are not the state machine's fault, so they propagate
-        # unchanged. MalformedBytes is the exception to this rule. Here it means that the state machine failed to
+        # The library's own errors, such as a storage failure, are not the state machine's fault and propagate
+        # unchanged. MalformedBytes is treated differently, because here it means that the state machine could not
         # parse its own data.
         is_ours = isinstance(error, FailoverError) and not isinstance(error, MalformedBytes)
         if isinstance(error, Exception) and not is_ours:
@@ -84,9 +84,9 @@ class ChunkTimer:
 
     @property
     def slow_ms(self) -> float:
-        """The time that the slowest snapshot chunk took, in milliseconds.
+        """The longest time that producing a snapshot chunk has taken, in milliseconds.
 
-        The value is 0 until chunks have been slow enough to trigger the warning.
+        The value is 0 unless the warning about slow chunks has been logged.
         """
         return self._longest_s * 1_000 if self._is_slow else 0.0
 

@@ -4,29 +4,30 @@ Raft decides the order of the entries, and `Replica` interprets them. `Replica` 
 state depends only on the log, so all members have the same state at the same index. That state has four parts:
 
 - The application's state machine.
-- `ClusterInfo`: member names and addresses, invites, secrets, and the versions of the game rules and log format.
+- The cluster metadata, `ClusterInfo`: member names and addresses, invites, secrets, and the versions of the game
+  rules and log format.
 - The deduplication tables, `ClientSessions` and `IdempotencyTable`.
 - Cluster time: the greatest timestamp applied so far. This time never goes backward.
 
-Applying an entry: An entry holds at most one record (see `log_records`). `Founding` and `NewGeneration` records
-set up the cluster metadata. An application command goes to `StateMachine.apply`, and a system command goes to
-`ClusterInfo.after`. When a system command upgrades the game rules, every member calls the state machine's
-`migrate` method at that command's index.
+Each log entry holds at most one record (see `log_records`). A `Founding` or `NewGeneration` record sets up the
+cluster metadata. An application command is passed to `StateMachine.apply`. A system command, such as admitting a
+member, is passed to `ClusterInfo.after`. If a system command upgrades the game rules, the replica also calls the
+state machine's `migrate` method.
 
-Duplicates: A member retries its requests after a host migration, so Raft can commit the same request twice. The
-replica applies the first copy and caches the reply. For later copies, it only returns the cached reply. The
-deduplication tables are replicated, so every member skips the same entries.
+Raft can commit the same request twice, because members retry their requests after a host migration. The replica
+applies the first copy and caches the reply. A later copy only gets the cached reply. The deduplication tables are
+replicated, so every member skips the same copies.
 
-Views: After each batch of entries, the member calls `refresh_view` to get an immutable view of the state. Other
-threads read only that view, and never touch the state machine.
+After each batch of entries, the member calls `refresh_view` to get an immutable view of the state. Other threads
+read only that view, and never touch the state machine.
 
-Snapshots: A snapshot contains all four parts of the state, so restoring it is equivalent to applying the log up to
-its index. The replica itself writes nothing to disk. After a restart, the member restores its latest snapshot and
-applies the later entries again.
+A snapshot contains all four parts of the state. Restoring a snapshot is therefore equivalent to applying the log
+up to the snapshot's index. The replica itself writes nothing to disk. After a restart, the member restores its
+latest snapshot and applies the later entries again.
 
-Failures: A member that skipped a committed entry would diverge from the other members, so a member must stop if it
-cannot apply an entry. That happens if the state machine raises an exception (`MachineFailed`), or if the entry
-needs a newer program (`WrongVersion`). A deterministic failure stops every member that applies the entry. The log
+A member must stop if it cannot apply a committed entry, because skipping the entry would make its state diverge.
+An entry cannot be applied if the state machine raises an exception (`MachineFailed`), or if the entry needs a
+newer program (`WrongVersion`). If the failure is deterministic, every member stops at the same entry. The log
 stays intact, so the members can resume once the program has been fixed.
 """
 
@@ -66,7 +67,10 @@ class Replica:
     def __init__(self, machine: StateMachine, level: int = FEATURE_LEVEL) -> None:
         self.machine = machine
         self.on_action: Callable[[SystemAction, ClusterInfo, ClusterInfo], None] = lambda *_: None
-        """Called after each library action (such as admitting a member), with the old and the new cluster info."""
+        """Called after each change to the cluster metadata, such as admitting a member.
+
+        The arguments are the action that was applied, the old metadata and the new metadata.
+        """
         self.is_witness = isinstance(machine, WitnessMachine)
         """Whether this member is a witness, which keeps no application state."""
         self.versions = versions.versions_of(machine, level)
@@ -78,17 +82,19 @@ class Replica:
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
         self.only_evictions_since_rotation = False
-        """True if members have left since the shared secrets were last replaced, but only by eviction.
+        """True if every departure since the shared secrets were last replaced was an eviction.
 
-        In an eviction, the host removes an offline member to make room for a new one. The host does not replace
-        the secrets after an eviction. Otherwise, the secrets would change so often that tickets and offline
-        members would soon hold only obsolete ones.
+        The value is False if there has been no departure.
+
+        In an eviction, the host removes an offline member to make room for a new one. Unlike other departures, an
+        eviction does not make the host replace the secrets. If it did, the secrets would change too often: the
+        secrets in tickets and those known to offline members would soon be obsolete.
         """
         self.applied_index = LogIndex(0)
         self._epoch = Epoch(NO_GENERATION, Term(0))
-        """The epoch (ID of a period as host) in which the last applied command was proposed.
+        """The epoch in which the last applied command was proposed.
 
-        The epoch rarely changes, so this object is reused from one command to the next.
+        A new epoch begins only when a member becomes the host, so many commands can share this object.
         """
         self._cached_digest: tuple[LogIndex, bytes] | None = None
         with wrap_machine_errors("view", self.applied_index):
@@ -97,16 +103,16 @@ class Replica:
     def apply(self, entry: Entry, record: object = None) -> bytes | None:
         """Apply a committed log entry.
 
-        If the caller has already decoded the entry, it can pass the decoded value as `record`.
+        To avoid decoding the entry twice, pass its decoded command as `record` if you already have it.
 
         Returns:
-            The reply for the member that sent the request. A duplicate request changes nothing and gets the
-            original reply. None means that there is no reply, for example because the entry is not a command or
-            its sender has left the cluster.
+            The reply for the member that sent the request, or None if there is no reply. For example, there is no
+            reply if the entry is not a command, or if the sender has left the cluster. A duplicate request changes
+            nothing and gets the original reply.
 
         Raises:
             ApplyFailed: The state machine raised an exception, so this member must stop.
-            WrongVersion: Only a newer program can apply the log from here on, so this member must stop.
+            WrongVersion: The entry requires a newer program, so this member must stop.
         """
         self.applied_index = entry.index
         if record is None and entry.command:
@@ -194,8 +200,9 @@ class Replica:
         self.time_us, self.cluster_info = tables.time_us, tables.cluster_info
         self.client_sessions.load(tables.sessions, with_replies=not self.is_witness)
         self.idempotency_table.load(tables.keys)
-        # Snapshots do not include this flag, so reset it. True could make the host skip a necessary replacement of
-        # the shared secrets. False causes at worst an unnecessary one.
+        # Snapshots do not include this flag, so its correct value is unknown. False is the safe choice: at worst,
+        # the host replaces the shared secrets unnecessarily. With True, the host might keep secrets that must be
+        # replaced.
         self.only_evictions_since_rotation = False
         self.applied_index, self._cached_digest = index, None
         self.refresh_view()
@@ -203,9 +210,9 @@ class Replica:
     def _apply_once(self, entry: Entry, record: AppCommand | KeyedCommand | SystemCommand) -> bytes | None:
         caller = record.caller
         is_new = caller is not None and self._is_member(caller) and self.client_sessions.is_new(caller)
-        # Skip a duplicate request, unless its entry changes the membership. Raft does not check for duplicates,
-        # and has already adopted the new membership. Such an entry must be applied so that `cluster_info` lists
-        # the same members as Raft.
+        # Skip a duplicate request, unless its log entry changes the membership. Raft does not check for
+        # duplicates, so it has already adopted that membership change. Skipping the entry would leave
+        # `cluster_info` and Raft with different lists of members.
         if caller is not None and not is_new and entry.membership is None:
             return self.client_sessions.reply(caller) if self._is_member(caller) else None
         reply: bytes | None
@@ -223,9 +230,9 @@ class Replica:
         """Apply a command that has an idempotency key. If the key was used before, return the cached reply."""
         member, idempotency_key = record.caller.member, record.mark
         status = self.idempotency_table.status(member, idempotency_key)
-        # If the key is not new, do not apply the command. A true duplicate gets the cached reply. A key that is
-        # too old, or was used for a different request, gets no reply. The sender then retries, and the host
-        # answers the retry with an error.
+        # Apply the command only if its key is new. A retry of an applied request gets the cached reply. There is
+        # no reply if the key is too old or belongs to a different request. In those two cases the sender retries,
+        # and the host rejects the retry with an error.
         if status is not KeyStatus.NEW:
             return self.idempotency_table.reply(member, idempotency_key.key) if status is KeyStatus.DONE else None
         reply = self._apply_to_machine(entry, record)

@@ -1,8 +1,13 @@
-"""The layout of a snapshot: a 4-byte length, the library's own data as CBOR, then the state machine's bytes.
+"""The binary layout of a snapshot.
 
-The library's data (its "tables") consists of the cluster metadata and the deduplication tables, which can hold
-megabytes of cached replies. Producing one chunk must not block the main loop for more than 5 ms, so the tables are
-encoded incrementally.
+A snapshot has three parts:
+
+- The length of the second part, in 4 bytes.
+- The library's own data, encoded as CBOR. This module calls that data the "tables".
+- The state machine's data.
+
+The library's data includes the cluster metadata and can include megabytes of cached replies. It is encoded in
+small steps, so that no step blocks the main loop for more than 5 ms.
 """
 
 from __future__ import annotations
@@ -17,7 +22,7 @@ from failover.errors import MalformedBytes
 
 LENGTH_SIZE = 4
 BYTES_PER_STEP = 256 * 1024
-"""While encoding a snapshot, let the main loop run each time this many bytes have been encoded."""
+"""Number of snapshot bytes to encode before pausing to let the main loop run."""
 ITEMS_PER_STEP = 200
 """While encoding a snapshot, let the main loop run each time this many values have been encoded.
 
@@ -50,10 +55,12 @@ def framed(tables: list[Any], first: bytes, rest: Iterator[bytes]) -> Iterator[b
 
 
 def unframed_untrusted(chunks: Iterator[bytes]) -> tuple[list[Any], bytes]:
-    """Read the library's tables from the start of a snapshot.
+    """Read the library's own data from the start of a snapshot.
 
-    Returns the tables, and any bytes of the state machine's data that were read along with them. The chunks may be
-    split differently from the output of `framed`. Raises MalformedBytes if the snapshot's layout is invalid.
+    Returns a pair: the decoded data, and the leftover bytes of the last chunk that was read. The leftover bytes
+    are the start of the state machine's data.
+
+    Chunk boundaries can fall anywhere. Raises MalformedBytes if the snapshot's layout is invalid.
     """
     held = _read(chunks, b"", LENGTH_SIZE)
     end = LENGTH_SIZE + int.from_bytes(held[:LENGTH_SIZE], "little")

@@ -34,8 +34,8 @@ from failover.state.log_records import (
 VERSION_AT, LEVEL_AT = 9, 10
 """The positions of the fields `version` and `level` in a snapshot's array of cluster metadata.
 
-These positions must never change. An older program reads the two fields to report a version mismatch, even if it
-cannot parse the rest of the snapshot.
+These positions must never change. An older program might be unable to parse a newer snapshot, but it must still
+find these two fields so that it can report the version mismatch.
 """
 
 Sessions = tuple[tuple[MemberId, int, int, tuple[tuple[int, bytes], ...]], ...]
@@ -75,7 +75,7 @@ class _Cluster:
 
 @immutable
 class _Tables:
-    """The stored layout of the library's part of a snapshot: cluster time, metadata and deduplication tables."""
+    """The library's own data as stored in a snapshot: cluster time, metadata and deduplication tables."""
 
     time_us: int
     sessions: Sessions
@@ -94,9 +94,9 @@ class Tables:
 
 
 def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
-    """Return the game rules version and library feature level of a snapshot, without parsing the rest of it.
+    """Return a snapshot's game rules version and log format version, without parsing its other fields.
 
-    Raises MalformedBytes if either value is missing or invalid.
+    Raises MalformedBytes if either version is missing or invalid.
     """
     cluster = values[2] if len(values) > 2 else None
     if type(cluster) is not list or len(cluster) <= LEVEL_AT:

@@ -32,7 +32,7 @@ class Context:
     index: LogIndex
     """The command's position in the log."""
     epoch: Epoch
-    """The epoch (period as host) in which the host proposed the command."""
+    """The epoch in which the command was proposed. A new epoch begins each time a member becomes the host."""
     sender: MemberId | None
     """The authenticated id of the member that sent the request; None if the host proposed the command itself."""
     time: float
@@ -150,7 +150,7 @@ class WitnessMachine:
         return None
 
     def snapshot(self) -> Iterator[bytes]:
-        """Raise AssertionError, because the Raft core should never ask a witness for a snapshot."""
+        """Raise AssertionError. A witness has no state, so the library must never call this method."""
         raise AssertionError("a witness has no state to snapshot")
 
     def restore(self, chunks: Iterable[bytes]) -> None:
