@@ -102,17 +102,17 @@ async def open_witness(
 
     With a witness, a game of two players survives one crash, and a game of four players survives two crashes. The
     witness needs none of the game's code, so it works with any game that uses this library. A cluster admits at
-    most one witness. The witness votes only when its vote lets the cluster survive more crashes. At other times,
-    it only stores the log.
+    most one witness. The cluster makes the witness a voter only if an extra voter lets the cluster survive more
+    crashes. Otherwise, the witness only stores the log.
 
     Args:
-        storage: The path of the storage file, or a `Storage`. It must not be a player's storage, because a member
-            cannot switch between being a player and being a witness.
-        ticket: Any ticket from `invite()` or code from `short_code()`, for joining. The application can recognize
-            a witness by `MemberJoined.is_witness`. If `Settings.confirm_identity` is on, it can also check
-            `JoinRequested.is_witness` before admitting the witness.
-        settings: As for `open_member`. The defaults work with any cluster, because the players include their
-            timeouts in their messages. Still, prefer the players' settings if you know them.
+        storage: The path of the storage file, or a `Storage`. It must not be a player's storage, because a player
+            cannot become a witness.
+        ticket: A ticket from `invite()` or a code from `short_code()`. A witness needs no special ticket. The
+            application can recognize a witness by `MemberJoined.is_witness`. If `Settings.confirm_identity` is on,
+            the application can also check `JoinRequested.is_witness` before admitting the witness.
+        settings: As for `open_member`. Use the same settings as the players if possible. The defaults also work
+            with any cluster, because the witness learns the players' timeouts from their messages.
 
     Raises:
         NotAdmitted: The cluster refused the witness, possibly because the cluster already has a witness.

@@ -30,7 +30,10 @@ from failover.state.state_machine import StateMachine
 
 
 def versions_of(machine: StateMachine, level: int) -> Versions:
-    """Return the game rules versions that `machine` supports, together with the library feature level `level`.
+    """Return the versions that this program supports.
+
+    The range of game rules versions comes from `machine`. `level` is the library's feature level, which is the
+    version of its log format.
 
     Raises UsageError if the state machine's `version` or `oldest_version` attribute is invalid.
     """
@@ -71,20 +74,23 @@ def incompatibility(versions: Versions, version: int, level: int) -> str | None:
 
 
 def check(versions: Versions, version: int, level: int) -> None:
-    """Raise WrongVersion unless `versions` includes this game rules version and library feature level."""
+    """Raise WrongVersion if this program is incompatible with a cluster.
+
+    The arguments are the same as for `incompatibility`.
+    """
     reason = incompatibility(versions, version, level)
     if reason is not None:
         raise WrongVersion(f"{reason} (the storage file is unchanged)")
 
 
 def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
-    """Return an error message if the cluster cannot use the record type `kind` yet, or None if it can.
+    """Return an error message if the cluster cannot use the type `kind` yet. Otherwise return None.
 
-    `kind` can also be an action type. A type can be used once the cluster has upgraded to the level that
-    `MIN_LEVEL` lists for it.
+    `kind` is a type of log record or action. `MIN_LEVEL` lists the feature level (log format version) that each
+    type needs. The cluster must have upgraded to that level.
 
-    Call this function before appending to the log. A member with an older library stops if it reads a type that it
-    does not know.
+    Call this function before appending to the log. A member with an older library stops if it reads an unknown
+    type.
     """
     needed = MIN_LEVEL[kind]
     if needed <= cluster_info.level:
@@ -95,9 +101,9 @@ def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
 
 
 class Kinds:
-    """The codecs for log records and actions, limited to the types that one library version knows.
+    """The codecs for the types of log records and actions that one version of the library knows.
 
-    The library version is given by its feature level (see `FEATURE_LEVEL`).
+    `level` identifies that version of the library (see `FEATURE_LEVEL`).
     """
 
     def __init__(self, level: int) -> None:
@@ -106,7 +112,10 @@ class Kinds:
         """The codec with which the host decodes the actions that other members request."""
 
     def record(self, data: bytes) -> object:
-        """Decode the record in a log entry. Raises WrongVersion if that kind of record needs a newer library."""
+        """Decode the data of a log entry into a record.
+
+        Raises WrongVersion if the record has a type that this version of the library does not know.
+        """
         return _known(self.records, data)
 
     def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:

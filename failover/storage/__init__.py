@@ -4,19 +4,20 @@ The storage holds:
 
 - The identity: the member's key pair and its cluster id.
 - The incarnation number, a counter that increases every time the member starts.
-- Raft's hard state: the term and the vote. It also includes how long the member must wait after a restart before
-  it votes, because it may have promised a leader not to vote for another member.
+- Raft's hard state: the term, the vote and a waiting time. After a restart, the member waits that long before
+  voting. The wait honors any earlier promise to a leader not to vote for another member.
 - The log entries and the latest snapshot. Together they cover the whole log without a gap (see `log_range`).
 - Notes: small metadata records for higher layers, such as peer addresses.
 
 The application's state is stored only as a snapshot. A restarted member restores the snapshot and applies the
 later entries again.
 
-Raft is safe only if a member never forgets a vote or an entry that it has acknowledged. Every call that changes
-the storage is therefore atomic and syncs to disk before it returns. The member sends its acknowledgment only after
-the call has returned. Snapshots are the exception, because they are too large for one transaction. Their chunks
-are written separately, and the new snapshot takes effect atomically in `SnapshotWriter.finish`. The log may be
-compacted only up to a finished snapshot.
+Raft is safe only if a member never forgets a vote or an acknowledged entry. Every call that changes the storage is
+therefore atomic and syncs to disk before it returns. The member sends its acknowledgment only after the call has
+returned.
+
+A snapshot is too large for one transaction, so its chunks are written separately. The new snapshot then takes
+effect atomically in `SnapshotWriter.finish`. Compaction may remove only entries that a finished snapshot covers.
 
 After a crash or power failure, the file reflects every call that returned. A call that was in progress has taken
 effect either completely or not at all. SQLite recovers its write-ahead log when the file is opened. If a snapshot

@@ -41,9 +41,10 @@ class SnapshotWriter(Protocol):
 
         Chunk boundaries are not preserved: `read_snapshot` can split the data differently.
 
+        If the disk write fails, you can retry the call, provided that the chunk is at most 256 KiB.
+
         Raises:
-            StorageFailed: The disk write failed, or the snapshot was abandoned or replaced by a newer one. After a
-                failed disk write, you can retry the call if the chunk is at most 256 KiB.
+            StorageFailed: The disk write failed, the snapshot was abandoned, or a newer snapshot replaced it.
         """
         ...
 
@@ -55,7 +56,10 @@ class SnapshotWriter(Protocol):
         ...
 
     def abandon(self) -> None:
-        """Discard the unfinished snapshot. Idempotent, and does nothing after `finish`."""
+        """Discard the unfinished snapshot.
+
+        Does nothing if the snapshot has already been finished or discarded.
+        """
         ...
 
 
@@ -85,8 +89,7 @@ class Storage(Protocol):
     def begin_incarnation(self, at_least: int) -> tuple[int, int]:
         """Advance the incarnation number, a counter that increases every time the member starts.
 
-        The new value is the stored value plus one, or `at_least` if that is greater. It is durable when this
-        returns.
+        The new number is `max(previous + 1, at_least)`. The change is durable when this method returns.
 
         Returns:
             The previous incarnation number (0 on the first start) and the new one.
@@ -139,7 +142,7 @@ class Storage(Protocol):
         ...
 
     def get_note(self, key: str) -> bytes | None:
-        """Return the metadata value that `set_note` stored under `key`, or None if there is none."""
+        """Return the value that `set_note` stored under `key`, or None if the key is not set."""
         ...
 
     def set_note(self, key: str, value: bytes) -> None:

@@ -37,6 +37,7 @@ def flush_after_commit(connection: sqlite3.Connection, descriptor: int) -> None:
     """
     (level,) = connection.execute("PRAGMA synchronous").fetchone()
     if sys.platform != "win32" and level > _SYNC_NORMAL:
-        # Not every drive supports this call. SQLite also falls back to a plain fsync on such drives.
+        # Ignore errors, because not every drive supports F_FULLFSYNC. Such a drive gets only a plain fsync, which
+        # is also SQLite's own fallback.
         with suppress(OSError):
             fcntl.fcntl(descriptor, _F_FULLFSYNC)

@@ -1,13 +1,12 @@
 """Detects whether a storage file is a copy of another one.
 
-Each storage file records its own location: the computer, the file system and the inode number. A file is rejected
-only if it is certainly a copy, which means that the computer and file system are unchanged but the inode differs.
-Moving a file within a file system keeps its inode.
+Each storage file records its own location: the computer, the file system and the inode number. Moving a file
+within a file system keeps its inode. So if only the inode differs from the recorded location, the file is
+certainly a copy. Only such a file is rejected.
 
-A moved file cannot be distinguished from a copy if it is on another computer or file system, or if the file system
-has no stable inodes. In those cases the member is allowed to start, and detecting a copy is left to the other
-members. They compare the member's start counter (its incarnation number) with the values that they have seen
-before.
+On another computer or file system, a moved file looks the same as a copy. The same is true on a file system
+without stable inodes. In those cases the member is allowed to start, and only its peers can detect a copy. The
+peers compare the member's start counter (its incarnation number) with the values that they have seen before.
 """
 
 from __future__ import annotations
@@ -45,7 +44,7 @@ class FileLocation:
 
     salt: bytes
     machine: bytes
-    """A salted hash of the computer's id, or all zeros if the computer has no id."""
+    """A salted hash of the id that the operating system gives the computer. All zeros if there is no such id."""
     device: int
     file_system: int
     """The file system's id (`f_fsid`). It is stable across reboots, whereas `device` (`st_dev`) may change."""
@@ -87,7 +86,8 @@ def file_system_name(path: Path) -> str:
     try:
         for mounted in psutil.disk_partitions(all=sys.platform == "linux"):
             depth = len(Path(mounted.mountpoint).parts)
-            if depth >= best and real.is_relative_to(mounted.mountpoint):  # a later mount hides earlier ones
+            # If two mounts share a mount point, the later mount hides the earlier one.
+            if depth >= best and real.is_relative_to(mounted.mountpoint):
                 best, name = depth, mounted.fstype.lower()
     except (OSError, psutil.Error):
         return ""

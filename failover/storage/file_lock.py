@@ -1,8 +1,9 @@
 """A separate lock file that keeps other processes from opening a storage file.
 
-SQLite's own lock is not enough. POSIX releases it when this process closes any descriptor for the file
-(https://www.sqlite.org/howtocorrupt.html, 2.2), which happens if a game copies or zips its own directory. A second
-process could then open the file as the same member, and the two would corrupt it.
+SQLite's own lock is not enough. On POSIX, a process loses that lock when it closes any descriptor for the storage
+file (https://www.sqlite.org/howtocorrupt.html, section 2.2). For example, a game loses the lock when it copies or
+zips its own directory. A second process could then run as the same member, and the two processes would corrupt the
+file.
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
-"""The index range of the stored log, and the invariants that every `Storage` enforces on it.
+"""The index range of the stored log, and the invariants that every `Storage` enforces on that range.
 
 `first` and `last` are the indexes of the first and last stored entries. `snapshot_index` is the last index that
 the snapshot covers.
 
     0 <= snapshot_index <= last            the snapshot never extends past the end of the log
     1 <= first <= snapshot_index + 1       the snapshot covers every entry that is missing from the log
-    first <= last + 1                      the two sides are equal when no entry is stored
+    first <= last + 1                      first == last + 1 means that no entry is stored
 
-A call that would break an invariant is a bug in the caller, and fails an assertion before anything is written.
+A call that would break an invariant is a bug in the caller. The call fails an assertion and writes nothing.
 """
 
 from __future__ import annotations

@@ -46,7 +46,7 @@ def _of_linux() -> bytes | None:
 def _of_macos() -> bytes | None:
     """Read the IOPlatformUUID with gethostuuid(3), which avoids starting a subprocess."""
     found = (ctypes.c_ubyte * _UUID_SIZE)()
-    wait = (ctypes.c_long * 2)(1, 0)  # a `struct timespec`: wait at most one second for the system daemon
+    wait = (ctypes.c_long * 2)(1, 0)  # a timeout of one second, as a `struct timespec`
     failed = ctypes.CDLL(None, use_errno=True).gethostuuid(found, wait)
     return None if failed or not any(found) else bytes(found)
 

@@ -35,9 +35,10 @@ Because the multiplier is odd, two indexes give the same 32-bit product only if 
 
 
 def term_seed(term: int) -> int:
-    """Return the number that mixes a log entry's term into the initial value of the entry's CRC-32.
+    """Return the term's contribution to the initial value of a log entry's CRC-32.
 
-    The initial value has only 32 bits, so the term's upper half is XORed into its lower half first.
+    A term has 64 bits, but the initial value has only 32. The term's upper half is therefore XORed into its lower
+    half.
     """
     return (term ^ term >> 32) * 40503
 
@@ -45,8 +46,8 @@ def term_seed(term: int) -> int:
 def entry_checksum(index: int, term: int, command: bytes, membership: bytes | None) -> int:
     """Return the CRC-32 of a log entry.
 
-    The CRC's initial value depends on the entry's index and term, so an intact row that is stored at the wrong
-    position also fails the check.
+    The CRC's initial value depends on the entry's index and term. The checksum therefore also detects an intact
+    entry that is stored at the wrong position.
     """
     checksum = crc32(command, (index * INDEX_FACTOR + term_seed(term)) & 0xFFFFFFFF)
     return checksum if membership is None else crc32(membership, checksum)
@@ -58,7 +59,10 @@ def seal(record: bytes, name: str) -> bytes:
 
 
 def unseal_untrusted(sealed: object, name: str) -> bytes:
-    """Verify the checksum that `seal` appended to a record, and return the record without it."""
+    """Verify the checksum at the end of a record, and return the record without the checksum.
+
+    This function is the inverse of `seal`.
+    """
     if not isinstance(sealed, bytes) or len(sealed) < _CHECKSUM.size:
         raise MalformedBytes(f"record {name} is too short or is not bytes")
     record, checksum = sealed[: -_CHECKSUM.size], sealed[-_CHECKSUM.size :]
@@ -70,8 +74,11 @@ def unseal_untrusted(sealed: object, name: str) -> bytes:
 def pack_membership(membership: Membership) -> bytes:
     """Encode a Raft membership as bytes.
 
-    The encoding starts with the sizes of four sets, as 16-bit integers: `voters`, `outgoing`, `learners` and
-    `learners_next`. The sorted member ids of each set follow, and then the ids of the witnesses.
+    The encoding has three parts:
+
+    1. The sizes of `voters`, `outgoing`, `learners` and `learners_next`, as 16-bit integers.
+    2. The member ids in those four sets, sorted within each set.
+    3. The sorted member ids of the witnesses.
     """
     sets = (membership.voters, membership.outgoing, membership.learners, membership.learners_next)
     ids = b"".join(member for members in (*sets, membership.witnesses) for member in sorted(members))
@@ -112,8 +119,7 @@ def unpack_membership_untrusted(data: bytes) -> Membership:
 def pack_hard_state(state: HardState) -> bytes:
     """Encode Raft's hard state: the term, `promise_ceiling_s`, and the vote if there is one.
 
-    Members promise the leader not to vote for another member for a limited time. `promise_ceiling_s` is an upper
-    bound on that time, in seconds.
+    `promise_ceiling_s` is the number of seconds that the member must wait after a restart before voting.
     """
     return _HARD_STATE.pack(state.term, state.promise_ceiling_s) + (state.voted_for or b"")
 
@@ -129,7 +135,7 @@ def unpack_hard_state_untrusted(data: bytes) -> HardState:
 
 
 def pack_snapshot(meta: SnapshotMeta, first_chunk: int, chunk_count: int) -> bytes:
-    """Encode a snapshot's metadata and the range of chunk numbers that hold its data."""
+    """Encode a snapshot's metadata, together with the number of its first chunk and its chunk count."""
     numbers = (meta.last_index, meta.last_term, meta.membership_index, first_chunk, chunk_count)
     return _SNAPSHOT.pack(*numbers) + pack_membership(meta.membership)
 

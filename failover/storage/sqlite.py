@@ -40,14 +40,16 @@ Each row is written in its own transaction, so a log write never waits for more 
 CHUNKS_PER_SYNC = 4
 """Number of snapshot chunks to write between two disk syncs.
 
-For durability, one sync at the end of the snapshot would be enough. But the sync of a log write also flushes any
-unsynced snapshot data, which delays that write. Periodic syncs keep the unsynced data below 1 MiB.
+For durability, one sync at the end of the snapshot would be enough. However, every log write also syncs the file,
+and must then wait for all unsynced snapshot data to reach the disk. Periodic syncs limit that data to 1 MiB, which
+keeps the wait short.
 """
 
 FREED_BYTES, FREED_ENTRIES = 256 * 1024, 1024
-"""Base limits on how many bytes and entries of the compacted log one write deletes.
+"""The most bytes and entries that one write deletes from the compacted part of the log.
 
-A write that appends entries raises these limits by twice the bytes and entries that it appends.
+The limits are higher for a write that appends entries. For each byte or entry that it appends, the write may
+delete two more.
 
 Compacted entries are deleted gradually because deleting 16 MiB in one transaction takes about 72 ms. All members
 compact at the same index, so that delay would hit every member at the same time.
@@ -227,8 +229,8 @@ class SqliteStorage:
         if now != recorded:
             with self._transaction():
                 self._put("place", pack_location(now))
-            # The new location is only in SQLite's write-ahead log so far. Move it into the main file, so that a
-            # copy is detected even if only the main file was copied.
+            # The location record is still only in SQLite's write-ahead log. A user might copy the main file
+            # without that log, and the copy would then go undetected. So move the record into the main file now.
             self._connection().execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
 
     def _connection(self) -> LockedConnection:
@@ -271,9 +273,9 @@ class SqliteStorage:
     def _synced(self, at_once: bool) -> Iterator[None]:
         """Control whether the transaction in the `with` block is synced to disk when it commits.
 
-        If `at_once` is false, the sync is skipped, and the transaction becomes durable with the next synced
-        commit. A power failure before that commit rolls the whole transaction back. See NORMAL in WAL mode at
-        https://www.sqlite.org/pragma.html#pragma_synchronous.
+        If `at_once` is false, the sync is skipped. The transaction then becomes durable only when a later commit
+        is synced. A power failure before that sync rolls the whole transaction back. See the description of
+        `synchronous=NORMAL` at https://www.sqlite.org/pragma.html#pragma_synchronous.
         """
         connection = self._connection()
         (level,) = connection.execute("PRAGMA synchronous").fetchone()
@@ -287,9 +289,9 @@ class SqliteStorage:
             connection.execute(f"PRAGMA synchronous = {level}")
 
     def _find_oldest(self) -> int:
-        """Return the lowest log index in the `entry` table, or the log's start index if it is empty.
+        """Return the lowest log index in the `entry` table, counting compacted rows that still exist.
 
-        Rows that are left over from compaction are included.
+        If the table is empty, return the index at which the log starts.
         """
         with translate_errors(self.path):
             (oldest,) = self._connection().execute("SELECT min(log_index) FROM entry").fetchone()
@@ -307,8 +309,8 @@ class SqliteStorage:
         bounds = (self._log_range.first, FREED_ENTRIES + 2 * len(appended))
         totals = f"SELECT ifnull(max(log_index), 0), total(size) FROM ({rows})"  # noqa: S608  # constant SQL
         upto, total_size = self._connection().execute(totals, bounds).fetchone()
-        # If the rows exceed the byte budget, read them one by one to find the last row to delete. That is slow per
-        # row, but the rows must be large in this case, so only a few are read.
+        # If the rows add up to more than the byte budget, read them one by one until the budget is used up.
+        # Reading rows one by one is slow, but only large rows can exceed the budget, so few rows are read.
         if total_size > budget:
             for index, size in self._connection().execute(rows, bounds):
                 upto, budget = index, budget - size

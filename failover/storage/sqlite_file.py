@@ -54,13 +54,15 @@ _PRAGMAS = (
     # Sync to disk on every commit. With the setting NORMAL, a power failure could undo a stored Raft vote.
     ("synchronous", "FULL"),
     # On macOS, a plain fsync leaves the data in the drive's cache. The next two pragmas make SQLite flush that
-    # cache, and have no effect on other systems. Apple's build of SQLite needs an extra flush; see `drive_cache`.
+    # cache. They have no effect on other systems. Apple's build of SQLite does not flush the cache even with these
+    # pragmas; see `drive_cache`.
     ("fullfsync", "ON"),
     ("checkpoint_fullfsync", "ON"),
     # Copy the write-ahead log into the main file (a checkpoint) when it reaches 1000 pages, or 4 MiB. No other
     # connection can block a checkpoint, so the write-ahead log stays small.
     ("wal_autocheckpoint", "1000"),
-    # A very large transaction can grow the write-ahead log beyond 16 MiB. Shrink it after the next checkpoint.
+    # If a very large transaction grows the write-ahead log beyond 16 MiB, SQLite shrinks the log back to that size
+    # after the next checkpoint.
     ("journal_size_limit", str(16 * 1024 * 1024)),
     # Detect damaged pages as they are read.
     ("cell_size_check", "ON"),
@@ -121,7 +123,10 @@ class LockedConnection(sqlite3.Connection):
 
     lock: FileLock
     flushes_drive = False
-    """Whether each commit must be followed by an explicit flush of the drive's cache; see `drive_cache`."""
+    """True if this connection must flush the drive's cache after each commit, because SQLite does not.
+
+    See the `drive_cache` module.
+    """
 
     def commit_durably(self) -> None:
         """Commit the transaction, then flush the drive's cache if this build of SQLite does not do that itself."""
@@ -151,7 +156,8 @@ def open_exclusive(path: Path) -> LockedConnection:
         # with a vague "disk I/O error".
         if not (os.access(path, os.W_OK) and os.access(path.parent, os.W_OK)):
             raise StorageFailed(f"{path}: {_FAILED[sqlite3.SQLITE_READONLY]}")
-        if os.name == "posix" and path.stat().st_mode & 0o077:  # other users could read the private key
+        # The file holds the private key, so other users must not have access.
+        if os.name == "posix" and path.stat().st_mode & 0o077:
             # Chmod fails if the file system has no permissions or another user owns the file.
             with suppress(OSError):
                 path.chmod(0o600)
@@ -164,9 +170,9 @@ def open_exclusive(path: Path) -> LockedConnection:
         assert isinstance(connection, LockedConnection)
         connection.lock = lock
         try:
-            # This call sets the exclusive locking mode, and must come before any query. Recent versions of SQLite
-            # read the schema for every SELECT. In the default locking mode, that read maps a shared-memory (-shm)
-            # file, and Windows refuses to delete a mapped file.
+            # This call sets the exclusive locking mode, and must come before any query. In the default locking
+            # mode, any SELECT would memory-map a shared-memory (-shm) file, because recent versions of SQLite read
+            # the schema for every SELECT. Windows would then refuse to delete the mapped file.
             _lock_and_check(path, connection)
             connection.flushes_drive = is_apple_build(connection)
         except BaseException:
@@ -181,9 +187,9 @@ def open_read_only(path: Path) -> sqlite3.Connection:
         if not path.exists():
             raise StorageFailed(f"{path}: there is no such file")
         check_is_ours(path)
-        # Without a write-ahead log, use `immutable`, which keeps SQLite from creating auxiliary files. If a
-        # write-ahead log exists, open the file normally, because a crash may have left committed data in that log.
-        # The log also exists while the file is in use, but then the first read fails.
+        # If there is no write-ahead log, open the file as `immutable`, so that SQLite creates no auxiliary files.
+        # If there is a write-ahead log, SQLite must read it, because a crash may have left committed data there. A
+        # file that is in use also has a write-ahead log. Such a file is locked, so the first read fails.
         left_over = path.with_name(path.name + "-wal").exists()
         connection = _connect(path, "mode=ro" if left_over else "mode=ro&immutable=1")
         try:
@@ -205,7 +211,8 @@ def check_is_ours(path: Path) -> None:
         raise StorageCorrupt(f"{path} is a directory; give the path of a file inside it")
     if not path.is_file():
         raise StorageCorrupt(f"{path} is not a regular file; choose another path")
-    if path.stat().st_size == 0:  # `_create` is atomic, so this library never leaves an empty file
+    # This library creates files atomically, so it cannot have left an empty file behind.
+    if path.stat().st_size == 0:
         raise corrupt(path, "the file is empty: either it is not a storage file, or the disk lost its contents")
     with closing(_connect(path, "mode=ro&immutable=1")) as connection:
         try:
@@ -244,8 +251,8 @@ def _connect(path: Path, options: str, kind: type[sqlite3.Connection] = sqlite3.
 
 def _set_pragmas(connection: sqlite3.Connection) -> None:
     for name, value in _PRAGMAS:
-        # Fetch the result, because some pragmas do not commit until their result has been read. Without the fetch,
-        # they would commit when the cursor is destroyed, and an error such as a full disk would be lost.
+        # Some pragmas do not commit until their result has been read, so fetch the result. Otherwise, the commit
+        # would happen in the cursor's destructor, which ignores errors such as a full disk.
         connection.execute(f"PRAGMA {name} = {value}").fetchall()
 
 
@@ -264,8 +271,8 @@ def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
         verdict = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
         if verdict != "ok":
             raise corrupt(path, f"damaged ({' '.join(verdict.split())})")
-    # Inspecting a file after a crash can leave SQLite's shared-memory (-shm) file behind. This connection holds
-    # the exclusive lock, so that file is not in use and can be deleted.
+    # Delete SQLite's shared-memory (-shm) file, which `inspect_storage` can leave behind after a crash. No other
+    # connection can be using the -shm file, because this connection holds the exclusive lock.
     retry_if_locked(partial(path.with_name(path.name + "-shm").unlink, missing_ok=True))
 
 

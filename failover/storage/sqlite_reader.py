@@ -115,8 +115,8 @@ def load_entries(
 def _entries_untrusted(connection: sqlite3.Connection, first: int) -> list[Entry]:
     """Read and verify the log entries, starting at index `first`.
 
-    This loop runs on every restart, so it inlines `records.entry_checksum` for speed. A function call per entry
-    would add 0.1 s per million entries.
+    This function runs on every restart, so it must be fast. It repeats the code of `records.entry_checksum`
+    inline, because calling that function would add 0.1 s per million entries.
 
     Raises:
         TypeError: A column has the wrong type.
