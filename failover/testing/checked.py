@@ -66,7 +66,8 @@ class Checked(Generic[View]):
                 "so that its callers cannot modify the state"
             )
         reply = self._machine.apply(command, context)
-        # The context holds an RNG. Copy the context, so that both state machines draw the same random numbers.
+        # The context holds an RNG. Give the second state machine its own copy of the context, so that both state
+        # machines draw the same random numbers.
         other = self._copy.apply(command, replace(context))
         if reply != other:
             raise Violation(
@@ -110,7 +111,7 @@ class Checked(Generic[View]):
         return self._machine.snapshot()
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Replace both copies with new state machines restored from the snapshot chunks."""
+        """Restore the snapshot into two new state machines, which replace the two that are being compared."""
         data = b"".join(chunks)
         self._machine, self._copy = self._make(), self._make()
         for machine in (self._machine, self._copy):

@@ -45,7 +45,7 @@ class OneHost:
 
     def __init__(self) -> None:
         self._running: dict[MemberId, float] = {}
-        """Maps each current host to the expiry of its lease, as an upper bound in simulation time."""
+        """Maps each current host to the latest simulation time at which its lease can expire."""
         self._terms: set[Term] = set()
         self.tenures = 0
 
@@ -76,8 +76,8 @@ class OneHost:
     def ends(self, member: MemberId) -> None:
         """Record that the member is no longer the host: its server function returned or its process died.
 
-        Asking a member to stop hosting is not enough. The member counts as the host until this method is called or
-        its lease expires.
+        A member that has only been asked to stop hosting still counts as the host. It does so until this method is
+        called or its lease expires.
         """
         self._running.pop(member, None)
 
@@ -87,7 +87,7 @@ class WitnessesNeverHost:
 
     def __init__(self) -> None:
         self.witnesses: set[MemberId] = set()
-        """The ids of all members that have ever been witnesses. A witness stays a witness for good."""
+        """The ids of all members that have ever been witnesses. A witness can never become a player."""
 
     def begins(self, member: MemberId, term: Term) -> None:
         """Record the start of a host session."""
@@ -157,7 +157,10 @@ class OneHistory:
         """For each committed entry, an upper bound on the term in which it was committed."""
 
     def applies(self, member: MemberId, entries: Iterable[Entry]) -> None:
-        """Check the entries that `member` applies against the committed log, and record any new ones."""
+        """Check that the entries applied by `member` match the committed log.
+
+        An entry that no member has applied before is added to this checker's copy of the committed log.
+        """
         for entry in entries:
             position, value = entry.index - 1, (entry.term, entry.command, entry.membership)
             if position < len(self.committed):
@@ -178,9 +181,9 @@ class OneHistory:
 
         `entries` is the tail of the leader's log.
 
-        The check uses the term in which an entry was committed, not only the term in which it was appended. A
-        paused candidate can resume and win its election after the cluster has moved on to later terms. That
-        outdated leader is allowed to lack entries that were committed in those later terms.
+        An entry is exempt if it was appended in an earlier term but committed only in a later term. The exemption
+        is needed because a paused candidate can resume and win its old election. By then, the cluster may have
+        committed entries in later terms. The outdated leader is allowed to lack those entries.
         """
         needed = min(
             bisect.bisect_left(self.committed, term, key=lambda committed: committed[0]),
@@ -216,8 +219,8 @@ class MonotonicIndexes:
     def observe(self, member: MemberId, life: int, term: Term, commit: LogIndex, applied: LogIndex) -> None:
         """Check that the member's term, commit index and applied index have not decreased.
 
-        `life` is the number of times that the member has started. Values are compared only with the previous call
-        that had the same `life`.
+        `life` is the number of times that the member has started. Values from before a restart are not compared
+        with values from after it.
         """
         key, now = (member, life), (term, commit, applied)
         before = self._seen.get(key)
@@ -241,10 +244,10 @@ class DurableOnQuorum:
     def commits(
         self, member: MemberId, index: LogIndex, memberships: Iterable[Membership], holders: Iterable[MemberId]
     ) -> None:
-        """Check that the entry at `index`, which `member` has committed, is stored on a quorum.
+        """Check that a newly committed entry is stored on a quorum.
 
-        `holders` are the members that have stored the entry. They must form a quorum in at least one of
-        `memberships`.
+        `member` has committed the entry at `index`, and `holders` are the members that have stored that entry. The
+        holders must form a quorum in at least one of the configurations in `memberships`.
         """
         holding = frozenset(holders)
         if not any(quorum_of(membership, holding) for membership in memberships):

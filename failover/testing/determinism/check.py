@@ -1,9 +1,12 @@
 """`check_deterministic`: verifies that a state machine is deterministic and that its snapshots are complete.
 
-Two processes with different `PYTHONHASHSEED` values apply the same commands, and their replies and digests are
-compared after each command. One process periodically restores itself from its own snapshot. The other keeps
-applying commands while a snapshot is in progress, and those commands must not affect the snapshot. The check needs
-no network and no virtual time.
+Two processes with different `PYTHONHASHSEED` values apply the same commands. Their replies and digests are
+compared after each command.
+
+The first process periodically takes a snapshot of its state machine and continues from the restored snapshot. The
+second process keeps applying commands while it takes a snapshot. Those commands must not affect the snapshot.
+
+The check needs no network and no virtual time.
 """
 
 from __future__ import annotations
@@ -34,7 +37,10 @@ DETERMINISM_HINT = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Command:
-    """A command for `check_deterministic`, with the sender and timing that its `Context` will report."""
+    """A command for `check_deterministic`, together with its sender and its timing.
+
+    The state machine sees the sender and the time in the command's `Context`.
+    """
 
     body: bytes
     """The bytes that are passed to the state machine's `apply`."""
@@ -180,7 +186,7 @@ def _run(one: WorkerProcess, two: WorkerProcess, stream: _CommandStream, *, rest
 
 
 def _compare(number: int, command: Command, one: WorkerProcess, two: WorkerProcess) -> bytes:
-    """Return the reply to a command after checking that both processes have the same reply and digest."""
+    """Check that both processes produced the same reply and digest for a command. Return the reply."""
     what = f"command {number} ({_shown(command.body)} from {_name(command.sender)})"
     first, second = one.applied(), two.applied()
     for twin, applied in ((one, first), (two, second)):
@@ -250,7 +256,10 @@ def _replay(commands: list[Command]) -> Generator[Command, bytes, None]:
 
 
 def _contexts(commands: Generator[Command, bytes, None], recorded: list[Command]) -> _CommandStream:
-    """Yield each command with a realistic `Context`, and append it to `recorded` for a later rerun."""
+    """Yield each command together with a realistic `Context`.
+
+    Each command is also appended to `recorded`, so that the commands can be run again later.
+    """
     time_us, generation = 0, Generation(bytes(16))
     command = next(commands, None)
     for index in _indices():

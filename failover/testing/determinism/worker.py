@@ -1,7 +1,10 @@
-"""Runs a state machine in a worker process with its own `PYTHONHASHSEED`, controlled through a pipe.
+"""Runs a state machine in a worker process that has its own `PYTHONHASHSEED`.
 
-Workers are spawned on every platform, because a forked child would inherit its parent's hash seed. A worker exits
-with its parent, and the parent detects a worker that exits early.
+The parent process controls the worker through a pipe. A worker exits when its parent does. If a worker exits
+early, the parent detects the exit.
+
+Workers use the "spawn" start method on every platform, because a forked child would inherit its parent's hash
+seed.
 """
 
 from __future__ import annotations
@@ -53,7 +56,7 @@ class SnapshotResult:
 
 
 class WorkerProcess:
-    """The parent's handle on a worker process. Use it as a context manager."""
+    """Starts a worker process and controls it from the parent process. Use it as a context manager."""
 
     def __init__(self, machine: Callable[[], StateMachine], hash_seed: int) -> None:
         context = multiprocessing.get_context("spawn")
@@ -229,7 +232,10 @@ class Worker:
 
 
 class _PendingSnapshot:
-    """A snapshot in progress. Exceptions are recorded and reported when the snapshot is finished."""
+    """A snapshot whose chunks are being read one at a time.
+
+    If the state machine raises an exception, the exception is saved and reported in the snapshot's result.
+    """
 
     def __init__(self, machine: StateMachine, begun_after: int) -> None:
         self._begun_after = begun_after
@@ -287,7 +293,10 @@ class _PendingSnapshot:
 
 
 def _rechunk(chunks: list[bytes]) -> Iterator[bytes]:
-    """Split the snapshot data at new boundaries, because real storage and transfers can do so too."""
+    """Join the snapshot's chunks and split the data again at different boundaries.
+
+    A state machine must accept such chunks, because storage and network transfers do not preserve boundaries.
+    """
     data = b"".join(chunks)
     step = max(1, min(len(data) // 3 + 1, 60_000))
     return (data[at : at + step] for at in range(0, len(data), step))

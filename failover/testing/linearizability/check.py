@@ -1,20 +1,20 @@
 """Checks whether a history is linearizable (Herlihy and Wing 1990).
 
 A history is linearizable if each operation appears to take effect at one instant between its invocation and its
-response. Applying the operations to a sequential model in the order of those instants must give the recorded
-replies.
+response. Those instants put the operations in an order. When a sequential model executes the operations in that
+order, it must give the recorded replies.
 
 The search follows Wing and Gong (1993), with Lowe's memoization (2017). It builds an order one operation at a
-time. An operation can come next only if no remaining operation completed before it was invoked. The search never
-revisits the same set of operations with the same model state. The worst case is exponential in the number of
+time. An operation cannot come next if another remaining operation completed before its invocation. The search
+never revisits the same set of operations with the same model state. The worst case is exponential in the number of
 concurrent operations, so the search has a step limit and may return `UNDECIDED`.
 
 Three optimizations let the search check a typical history in linear time:
 
 - Independent partitions of the state are checked separately (`Model.part`).
 - A read whose reply matches the current state is linearized immediately, because delaying it cannot help.
-- If the cluster (`Operation.place`) or the replies (`OnlyGrows`) suggest an order, the search tries that order
-  first. The suggested order is verified like any other.
+- The search tries the most likely order first, and verifies that order like any other. The likely order is
+  reported by the cluster (`Operation.place`) or inferred from the replies (`OnlyGrows`).
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Undecided(Exception):
 
 
 class Result(Enum):
-    """The result of a linearizability check: linearizable, violated, or undecided at the step limit."""
+    """The result of a linearizability check. `UNDECIDED` means that the search reached its step limit."""
 
     LINEARIZABLE = "linearizable"
     VIOLATED = "not linearizable"
@@ -86,13 +86,16 @@ class Verdict:
 def check_linearizable(operations: Iterable[Operation], model: Model, *, steps_max: int = STEPS_MAX) -> Verdict:
     """Check whether a history is linearizable with respect to a sequential model.
 
+    Independent partitions of the state, such as the keys of a store, are checked one after another. The check
+    stops as soon as it finds a violation or reaches the step limit.
+
     Args:
         operations: A `History`, or an iterable of its operations.
         model: The sequential specification that defines the correct replies.
-        steps_max: Maximum number of calls to `Model.apply` before the result is `UNDECIDED`.
+        steps_max: The step limit, in calls to `Model.apply`. At this limit, the result is `UNDECIDED`.
 
     Returns:
-        The verdict. The search stops at the first partition that is violated or undecided.
+        A `Verdict` with the result, and with an explanation if the check did not pass.
     """
     steps, undecided = 0, ""
     for part, members in _parts(operations, model):
@@ -108,18 +111,18 @@ def check_linearizable(operations: Iterable[Operation], model: Model, *, steps_m
 
 
 def check_order(operations: Iterable[Operation], model: Model) -> None:
-    """Check that the order given by `Operation.place` is a valid linearization.
+    """Check that the order of execution reported by the cluster is a valid linearization.
 
-    An operation's place is its position in the order that the cluster reported, such as its log index. This check
-    is stricter than `check_linearizable`, which accepts any valid order. It also needs no search.
+    `Operation.place` gives each operation's position in that order, such as its log index. This check needs no
+    search. It is stricter than `check_linearizable`, which accepts any valid order.
 
-    Every acknowledged operation must have a place. An operation without a place is treated as not executed.
-    Operations can share a place, and are then ordered by invocation. For example, a write at log index 7 has place
-    7, and so does a read of the state at that index.
+    Every acknowledged operation must have a place. Any other operation without a place is treated as not executed.
+    Operations with the same place are ordered by invocation. For example, a write at log index 7 has place 7, and
+    so does a read of the state at that index.
 
     Raises:
-        Violation: A reply differs from the model's, an acknowledged operation has no place, a refused operation
-            has a place, or the order contradicts real time.
+        Violation: A reply differs from the model's reply, or the order contradicts real time. Also raised if an
+            acknowledged operation has no place, or if a refused operation has a place.
     """
     everything = list(operations)
     order = [(each.place, each.invoked_event, each) for each in everything if each.place is not None]
@@ -143,17 +146,15 @@ def check_order(operations: Iterable[Operation], model: Model) -> None:
 
 
 def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) -> None:
-    """Check that acknowledged operations took effect exactly once, and all others at most once.
+    """Check that acknowledged operations took effect exactly once, and other operations at most once.
 
     Args:
         operations: A complete `History`.
-        effects: The `Operation.number` of each operation that the state machine applied, in the order of
-            application.
+        effects: The operations that the state machine applied, in order. Each is given by its `Operation.number`.
 
     Raises:
-        Violation: An operation took effect twice, or took effect although it was refused or never invoked. Also
-            raised if an acknowledged operation did not take effect, or if the order of `effects` contradicts real
-            time.
+        Violation: An operation took effect twice, or an acknowledged operation did not take effect. Also raised if
+            a refused or unrecorded operation took effect, or if the order of `effects` contradicts real time.
     """
     known = {each.number: each for each in operations}
     happened: list[Operation] = []
@@ -231,9 +232,10 @@ def _explain_violation(
 
 
 def _describe_failure(beginning: list[Operation], culprit: Operation, model: Model, effort: int) -> list[str]:
-    """Return the lines of text that explain why the response to `culprit` is impossible.
+    """Return the lines of text that explain why the response to the operation `culprit` is impossible.
 
-    They show a valid order of the earlier operations, then `culprit`, then the operations concurrent with it.
+    The text first shows a valid order of the earlier operations. It then shows `culprit` and the operations that
+    ran concurrently with `culprit`.
     """
     search = Search(prefix(beginning, culprit.answered_event - 1), model, effort)
     lines = []

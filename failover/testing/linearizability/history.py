@@ -58,7 +58,10 @@ class Operation:
     invoked_s: float
     """Time of the invocation in seconds, on the clock shared by the whole history."""
     invoked_event: int
-    """The invocation's sequence number among all invocations and responses, which breaks ties in time."""
+    """The invocation's sequence number among all invocations and responses.
+
+    Sequence numbers determine the order of events that have the same timestamp.
+    """
     outcome: Outcome = Outcome.UNANSWERED
     """The outcome that the client observed."""
     reply: object = None
@@ -80,9 +83,9 @@ class Operation:
 
     @property
     def ends_event(self) -> float:
-        """The sequence number of the reply event, or infinity if the operation received no reply.
+        """The sequence number of the event by which the operation must have taken effect.
 
-        The operation must have taken effect before this event.
+        That event is the operation's reply. If there was no reply, the value is infinity.
         """
         return self.answered_event if self.is_certain else math.inf
 

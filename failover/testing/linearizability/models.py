@@ -1,8 +1,9 @@
 """Sequential models: specifications of the replies that a single fault-free server would give.
 
 Each model is as simple as possible. States are immutable and hashable, and `apply` is a pure function.
-`AppendOnlyList` is the best test of exactly-once semantics, because nothing is overwritten and every effect stays
-visible.
+
+`AppendOnlyList` is the best model for testing exactly-once semantics. Nothing in the list is overwritten, so a
+lost or duplicated append stays visible.
 """
 
 from __future__ import annotations
@@ -24,23 +25,25 @@ class Model(Protocol):
         """Return the model's initial state."""
 
     def apply(self, state: Any, asked: Any) -> tuple[Hashable, object]:
-        """Return the new state and the reply for the operation `asked`.
+        """Apply an operation to `state`, and return the new state and the reply. `asked` is the operation.
 
         This method must be deterministic, must accept every operation in every state, and must not modify `state`.
         """
 
     def changes_nothing(self, asked: Any, reply: object) -> bool:
-        """Return True if the operation `asked`, when it returns `reply`, never modifies the state.
+        """Return True if an operation with this reply always leaves the state unchanged.
 
-        Return False if in doubt. `reply` may be `ANY_REPLY`.
+        `asked` is the operation, and `reply` is its recorded reply or `ANY_REPLY`. Return False if in doubt.
         """
 
     def part(self, asked: Any) -> Hashable:
-        """Return the partition of the state that the operation `asked` accesses, such as its key.
+        """Return the partition of the state that an operation accesses, such as a key in a store.
 
-        Return None if the operation may access the whole state. If every operation accesses a single partition,
-        the partitions are checked separately, which is much faster. A history is linearizable if and only if each
-        partition's history is (locality: Herlihy and Wing 1990, theorem 1).
+        `asked` is the operation. Return None if the operation might access the whole state.
+
+        If every operation accesses a single partition, the partitions are checked separately, which is much
+        faster. The verdict is the same, because linearizability is a local property (Herlihy and Wing 1990,
+        theorem 1).
         """
 
 
@@ -60,9 +63,9 @@ class OnlyGrows(Protocol):
         """
 
     def is_too_late(self, state: Any, asked: Any, reply: object) -> bool:
-        """Return True if the operation `asked` cannot return `reply` in `state` or in any later state.
+        """Return True if an operation cannot return `reply` in `state` or in any later state.
 
-        Return False if in doubt.
+        `asked` is the operation. Return False if in doubt.
         """
 
 
@@ -208,7 +211,10 @@ class Chain:
             at = at._before
 
     def may_become(self, items: tuple[Hashable, ...]) -> bool:
-        """Return True if this list could be a prefix of `items`, judging only by its length and last item."""
+        """Return False if this list is certainly not a prefix of `items`.
+
+        Only the list's length and last item are checked, so True does not prove that the list is a prefix.
+        """
         return self.length <= len(items) and (not self.length or items[self.length - 1] == self._item)
 
     def items(self) -> tuple[Hashable, ...]:
@@ -241,8 +247,8 @@ class AppendOnlyList:
     def shown_places(self, operations: Collection[Operation]) -> Mapping[int, float]:
         """Map each `Append` operation's number to the position of its item in the list.
 
-        The position comes from the longest list that any `Read` returned or, failing that, from the reply to the
-        `Append`.
+        The item is looked up in the longest list that any `Read` returned. If the item is not in that list, the
+        reply to the `Append` gives the position.
         """
         longest: tuple[Hashable, ...] = ()
         for each in operations:
@@ -258,7 +264,7 @@ class AppendOnlyList:
         return places
 
     def is_too_late(self, state: Chain, asked: Append | Read, reply: object) -> bool:
-        """Return True if the operation `asked` cannot return `reply`, now or after further appends."""
+        """Return True if the operation cannot return `reply`, either now or after further appends."""
         if isinstance(asked, Read):
             return not isinstance(reply, tuple) or not state.may_become(reply)
         return not isinstance(reply, int | float) or reply <= state.length

@@ -1,10 +1,13 @@
 """The depth-first search for a linearization. `check.py` describes the algorithm and its sources.
 
-A linearization must include every operation that certainly took effect. Those operations are numbered in order of
-invocation, and each `_SearchNode` records which of them have been linearized. All operations numbered below `low`
-have been linearized. Bit i of `window` is set if operation `low + i` has been linearized too.
+An operation that certainly took effect is required: every linearization must include it. An operation with an
+unknown outcome is optional.
 
-Operations with an unknown outcome are optional: a linearization may include any subset of them.
+The required operations are numbered in order of invocation. A `_SearchNode` uses two fields to record which
+required operations have been linearized:
+
+- `low`: all operations with a lower number have been linearized.
+- `window`: a bitmask in which bit i is set if operation `low + i` has been linearized.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ class _SearchNode:
     low: int
     window: int
     options: int
-    """A bitmask with one bit per operation whose outcome is unknown, set once it is linearized."""
+    """A bitmask over the operations with an unknown outcome. A set bit marks a linearized operation."""
     state: Hashable
 
     def with_certain(self, number: int, state: Hashable) -> _SearchNode:
@@ -60,9 +63,10 @@ class Search:
         """The model state after applying the operations in `order`."""
 
     def _places_of(self, operations: list[Operation]) -> Mapping[int, float]:
-        """Return each operation's likely position in the order, which the search tries first.
+        """Map each operation's number to its likely position in the linearization.
 
-        The positions are those that the cluster reported or, if there are none, those that the replies imply.
+        The search tries the operations in order of these positions. Positions reported by the cluster are
+        preferred. If the cluster reported none, the positions are inferred from the replies.
         """
         claimed = {each.number: each.place for each in operations if each.place is not None}
         if not claimed and self._grows is not None:
@@ -93,10 +97,10 @@ class Search:
         return True
 
     def _find_final_read(self) -> Operation | None:
-        """Return the read that was invoked after all other acknowledged operations completed, if any.
+        """Return the history's final read, or None if there is no final read.
 
-        That read must be linearized last. The search can therefore discard any state that cannot lead to the
-        read's reply.
+        A read is final if it was invoked after all other acknowledged operations completed. It must therefore be
+        linearized after them, so the search can discard any state that cannot lead to the read's reply.
         """
         certain = self._certain
         if len(certain) < 2 or not self._model.changes_nothing(certain[-1].asked, certain[-1].reply):
@@ -117,8 +121,9 @@ class Search:
                 continue
             after = node.with_certain(number, state[0])
             if self._model.changes_nothing(each.asked, each.reply):
-                # This operation changes nothing and its reply matches the current state, so postponing it cannot
-                # help. Linearize it now, and skip the alternatives.
+                # This operation does not modify the state, and it gives the recorded reply in the current state.
+                # Any valid order of the remaining operations therefore stays valid if this operation is moved to
+                # the front, so there is no need to try alternatives.
                 yield each, after
                 return
             steps.append((each, after))
@@ -131,10 +136,10 @@ class Search:
             yield from self._option(node, number)
 
     def _due(self, node: _SearchNode) -> tuple[float, list[int]]:
-        """Return a deadline, and the acknowledged operations that can be linearized next.
+        """Return a deadline and a list of the acknowledged operations that can be linearized next.
 
-        The deadline is the earliest response among the acknowledged operations that remain to be linearized. An
-        operation can come next only if it was invoked before the deadline.
+        The deadline is the sequence number of the earliest response to an acknowledged operation that has not been
+        linearized yet. An operation can come next only if it was invoked before the deadline.
         """
         limit, due = math.inf, []
         window, number = node.window, node.low
@@ -146,7 +151,10 @@ class Search:
         return limit, due
 
     def _is_dead_end(self, node: _SearchNode, due: list[int]) -> bool:
-        """Return True if an operation in `due`, or the final read, can no longer return its recorded reply."""
+        """Return True if the state has grown too far for a remaining operation to give its recorded reply.
+
+        Only the operations in `due` and the result of `_find_final_read` are checked.
+        """
         if self._grows is None:
             return False
         must_follow = [self._certain[number] for number in due]
@@ -162,8 +170,8 @@ class Search:
 
         The first group contains the operations whose likely position is known, and the second contains the rest.
 
-        An operation with an unknown outcome can take effect at any later time. Two equal operations, such as two
-        calls of `Add(1)`, are therefore interchangeable, and each group includes only one of the two.
+        Duplicates, such as two calls of `Add(1)`, appear only once per group. They are interchangeable, because
+        both have been invoked and neither has a deadline for taking effect.
         """
         claimed: dict[object, int] = {}
         others: dict[object, int] = {}
@@ -182,14 +190,16 @@ class Search:
     def _option(self, node: _SearchNode, number: int) -> Iterator[Step]:
         each = self._options[number]
         state = self._apply(node, each)
-        # Skip an operation with an unknown outcome if it would not change the state, since it may be left out.
+        # This operation's outcome is unknown, so a linearization need not include it. Try the operation only if it
+        # changes the state.
         if state is not None and state[0] != node.state:
             yield each, node.with_option(number, state[0])
 
     def _apply(self, node: _SearchNode, each: Operation) -> tuple[Hashable] | None:
-        """Apply the operation `each`, and return the new model state as a 1-tuple.
+        """Apply an operation to the node's state, and return the new state wrapped in a tuple.
 
-        Returns None if the model's reply differs from the recorded reply.
+        Returns None if the model's reply differs from the recorded reply. The tuple is needed because None can
+        also be a valid state.
         """
         self.steps += 1
         state, reply = self._model.apply(node.state, each.asked)
