@@ -90,7 +90,10 @@ class SimulatedCluster(World):
         self.run_until(lambda: self.observer.host() is not None, OPEN_TIMEOUT_S)
 
     def join_computers(self, computers: list[Computer]) -> None:
-        """Join `computers` to the cluster with a ticket from the first computer, and wait for all of them."""
+        """Start a member on each of `computers`, and wait until all these members have joined the cluster.
+
+        The member on the cluster's first computer issues the ticket.
+        """
         tickets: list[Any] = []
         opener = self.computers[0].process
         assert opener is not None
@@ -112,7 +115,10 @@ class SimulatedCluster(World):
         self.time.run(seconds)
 
     def run_until(self, condition: Callable[[], bool], limit_s: float) -> float:
-        """Advance the simulation until `condition` is true, and return the elapsed virtual seconds."""
+        """Advance the simulation until `condition` is true, and return the elapsed simulated seconds.
+
+        Raises NoProgress if the condition is still false after `limit_s` seconds.
+        """
         try:
             return self.time.run_until(condition, limit_s)
         except NoProgress as error:

@@ -31,9 +31,9 @@ UNIX_EPOCH_S = 1_700_000_000.0
 RESTART_DELAY_S = 0.5
 EXIT_NOTICE_DELAYS_S = (0.0, 0.02, 0.06, 0.15)
 EXPECTED_ERRORS = (Unreachable, NotAdmitted, StorageFailed, StorageMissing)
-"""Errors that a member may legitimately fail with while faults are being injected."""
+"""Errors that injected faults can cause in a member. These errors do not indicate a bug."""
 BLOCKED_S = 0.004
-"""Seconds by which a member's main loop must be overdue before the simulated heartbeat thread takes over."""
+"""The simulated heartbeat thread runs Raft if the member's main loop is this many seconds late."""
 
 
 def core_of(node: Components) -> Core:
@@ -122,8 +122,8 @@ class Computer:
     def crash(self, *, silently: bool = False) -> None:
         """Kill this computer's process, if there is one.
 
-        With `silently`, the watchdog that would report the crash to the other members dies too, as in a power
-        failure.
+        Normally, a watchdog process reports the crash to the other members. If `silently` is true, the watchdog
+        dies too, as in a power failure.
         """
         if self.process is not None:
             self.world.trace(f"{self} crashes{' silently' if silently else ''}")
@@ -178,7 +178,7 @@ class Computer:
 
 
 class MemberProcess(Process):
-    """A simulated process that opens a real member, runs the application's `play` function, and closes it."""
+    """A simulated process that runs a real member and the application's `play` function."""
 
     def __init__(self, computer: Computer) -> None:
         self.computer = computer
@@ -239,7 +239,7 @@ class MemberProcess(Process):
         return LooksOfComputer(busy_s=0.0, total_s=self.world.true_time())
 
     async def _close_when_over(self) -> None:
-        """Exit the process once its member has stopped or has been removed."""
+        """Wait until the member has stopped or has been removed from the cluster, then make the process exit."""
         assert self.node is not None and self._closing is not None
         await self.node.lifecycle.is_over.wait()
         self._closing.set()
@@ -277,7 +277,10 @@ class MemberProcess(Process):
             self.call(self.member._node.after_wake)
 
     def stepped(self) -> None:
-        """Raise Violation if the member stopped with an unexpected error; otherwise notify the watcher."""
+        """Check the member for errors after a simulation step, then call the watcher's `stepped` method.
+
+        Raises Violation if the member has stopped with an unexpected error.
+        """
         if self.node is not None:
             error = self.node.lifecycle.error
             if error is not None and not isinstance(error, EXPECTED_ERRORS):
@@ -319,9 +322,10 @@ class MemberProcess(Process):
             self.crash()
 
     def run_task(self, task: Callable[[Member], Awaitable[object]], done: Callable[[Any], None]) -> None:
-        """Run `task(member)` inside this process, then call `done` with its result or `FailoverError`.
+        """Run `task(member)` inside this process, and pass the task's result to `done`.
 
-        `done` is not called if the process is not running or the task is cancelled.
+        If the task raises a `FailoverError`, `done` receives that exception instead. `done` is not called if the
+        process is not running or the task is cancelled.
         """
         member = self.member
         if member is None or not self.is_running or self._run.is_over:

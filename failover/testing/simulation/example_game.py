@@ -95,9 +95,9 @@ class Workload:
     refused: float = 0.0
     """The fraction of requests that the server function refuses."""
     fails: float = 0.0
-    """The probability that a server function fails after running for a while.
+    """The probability that a server function deliberately fails.
 
-    It fails either by raising an exception or by no longer reading requests.
+    A failing server function either raises an exception within 10 seconds or stops reading requests.
     """
     keyed: float = 0.3
     """The fraction of requests that have an idempotency key.
@@ -105,7 +105,7 @@ class Workload:
     These requests are retried, even across restarts, until their outcome is known.
     """
     lingers: float = 0.0
-    """The probability that a server function keeps running for a while after it is canceled."""
+    """The probability that a server function keeps running for up to a second after it is canceled."""
 
     @classmethod
     def draw(cls, rng: Random) -> Workload:
@@ -121,7 +121,10 @@ class Workload:
 
 
 class ExampleGame:
-    """Drives the workload on every member and records all operations in a `History`."""
+    """A game for simulations, in which every member reads and appends to a shared list.
+
+    All operations are recorded in a `History`.
+    """
 
     def __init__(self, workload: Workload | None = None) -> None:
         self.history = History()
@@ -132,13 +135,18 @@ class ExampleGame:
         self._workload = workload or Workload()
         self._number = 0
         self._unresolved: dict[MemberId, dict[bytes, tuple[int, bytes]]] = {}
-        """Each member's requests whose outcome is unknown, as idempotency key -> (operation number, item).
+        """The requests whose outcome is still unknown, by member and then by idempotency key.
 
-        This mapping survives the member's restarts, as a game's save file would.
+        Each value is a pair of the operation number and the item to append. This mapping survives a member's
+        restarts, as a game's save file would.
         """
 
     async def serve(self, host: Host) -> None:
-        """Run the server function: propose the members' requests, and periodically read and append items."""
+        """Run the game's server function on the host.
+
+        The host proposes the members' requests as commands. It also periodically reads the list and appends items
+        of its own.
+        """
         rng, workload = Random(host.id + host.epoch.term.to_bytes(8, "big")), self._workload
         fails = not self.is_fault_free and rng.random() < workload.fails
         try:
@@ -178,8 +186,8 @@ class ExampleGame:
     async def _read_on_host(self, host: Host) -> None:
         """Periodically read the host's local state, and record the read in the history.
 
-        The linearizability check covers these reads too. The local state must be up to date, because no other
-        member can append items while the host's lease is valid.
+        The linearizability check thereby verifies that the host's local state is up to date. The state should
+        never be stale, because no other member can become host while the host's lease is valid.
         """
         while True:
             await trio.sleep(TICK_S)
@@ -230,9 +238,9 @@ class ExampleGame:
                 )
 
     async def _retry_until_resolved(self, member: Member, key: bytes) -> None:
-        """Retry a request with an idempotency key until its outcome is known.
+        """Retry the request whose idempotency key is `key` until the request's outcome is known.
 
-        If this process dies, the member's next process continues to retry.
+        If this process dies, the member resumes the retries after it restarts.
         """
         number, item = self._unresolved[member.id][key]
         while True:

@@ -9,9 +9,10 @@ from enum import Enum
 from failover.testing.simulation.simulated_network import Link
 
 CLOCK_RATES = (0.905, 0.905, 1.0, 1.095, 1.095, 0.97, 1.04)
-"""Clock speeds relative to simulation time.
+"""The possible speeds of a simulated clock, where 1.0 is an accurate clock.
 
-Most are near the supported drift limit of 10%, where a bug is most likely to produce two hosts.
+The library supports clocks that run up to 10% fast or slow. Most of these speeds are near that limit, because a
+timing bug is then most likely to produce two hosts at once.
 """
 
 
@@ -23,7 +24,7 @@ class FaultKind(Enum):
     CRASH_HOST = "crash host"
     """Kill the host's process."""
     CRASH_SOON = "crash soon"
-    """Kill a process in the middle of its work, after a few more datagrams or disk writes."""
+    """Kill a random process in the middle of its work, after up to 10 more datagrams or disk writes."""
     CRASH_ALL = "crash all"
     """Kill all processes at once, as in a power failure, and restart them within a second."""
     RESTART = "restart"
@@ -47,7 +48,10 @@ class FaultKind(Enum):
     REPLAY_EXIT_NOTICE = "replay exit notice"
     """Resend a watchdog's earlier crash report (an exit notice) to all members, as an eavesdropper could."""
     FORGE_EXIT_NOTICE = "forge exit notice"
-    """Send all members a forged report that the host has crashed (an exit notice with a random secret)."""
+    """Send all members a forged report that the host has crashed.
+
+    A genuine crash report (an exit notice) contains a secret. The forged report contains random bytes instead.
+    """
     CLOCK_RATE = "clock rate"
     """Change the clock speed of a random process."""
     PARTITION = "partition"
@@ -136,7 +140,7 @@ class Faults:
     files: float = 0.3
     """The fraction of computers that use a real SQLite file instead of in-memory storage."""
     clock_rates: tuple[float, ...] = CLOCK_RATES
-    """The clock speeds from which each process picks one at random. 1.0 is an accurate clock."""
+    """The possible clock speeds, where 1.0 is an accurate clock. Each process gets a random one."""
     computers_max: int = 9
     """Maximum number of computers in the simulation, including those that join during the run."""
 

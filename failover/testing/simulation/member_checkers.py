@@ -23,14 +23,17 @@ from failover.state.log_records import Caller
 from failover.testing.checkers import TwoHosts, Violation
 
 CallerKey = tuple[MemberId, int, int] | tuple[MemberId, bytes]
-"""Identifies a request by (sender, session, number), or by (sender, idempotency key), which survives restarts."""
+"""Identifies a request, either as (sender, session, number) or as (sender, idempotency key).
+
+Only the second form stays the same when the sender restarts.
+"""
 
 
 class OneHostSession:
     """Checks that host sessions never overlap, and that each epoch has at most one host session.
 
-    A host session is an uninterrupted period in which one member is the host. A session counts as active for as
-    long as the host considers it active by its own clock.
+    A host session is an uninterrupted period in which one member is the host. The host's own clock determines when
+    its lease, and therefore its session, expires.
     """
 
     def __init__(self) -> None:
@@ -62,29 +65,32 @@ class OneHostSession:
 
 HEARTBEATS_KEPT = 4_000
 RELIED_ON = 0.9
-"""The fraction of a promise's duration for which the leader relies on it, in simulation time.
+"""The largest fraction of a promised period that the leader's lease can cover.
 
-When a member promises not to vote for P seconds, the leader relies on that for 0.81 * P seconds by its own clock.
-The leader's clock can run 10% slow, so this period can last 0.81 * P / 0.9 = 0.9 * P seconds of simulation time.
+When a member promises not to vote for P seconds, the leader's lease lasts 0.81 * P seconds by the leader's clock.
+That clock can run 10% slow. In simulation time, the lease can therefore last 0.81 * P / 0.9 = 0.9 * P seconds.
 """
 
 
 class PromisesKept:
     """Checks that members keep their promises not to vote.
 
-    In its response to a heartbeat, a member promises the leader that it will not campaign or vote for another
-    member for a given time. This checker counts that time from when the heartbeat was sent, as the leader's lease
-    does.
+    A member makes a promise in its response to a heartbeat: for a given period, it will not campaign or vote for a
+    different leader. This checker measures the period from the moment the heartbeat was sent. The leader's lease
+    starts at the same moment.
 
-    A promise ends early if its leader, or the leader of a later term, announces that it has stopped leading. It
-    also ends if the leader crashes and the leader's watchdog reports the crash.
+    A promise ends early if the leader, or the leader of a later term, announces that it has stepped down. A
+    promise also ends if the leader crashes and its watchdog process reports the crash.
     """
 
     def __init__(self) -> None:
         self._sent: dict[tuple[MemberId, Term, int], float] = {}
-        """Send times of recent heartbeats, keyed by (leader, term, round)."""
+        """The times at which recent heartbeats were sent, keyed by (leader, term, heartbeat number)."""
         self._promised: dict[MemberId, dict[Release, float]] = {}
-        """Maps each member to its promises not to vote, as (leader, term) -> expiry in simulation time."""
+        """For each member, the simulation times until which it has promised not to vote.
+
+        The inner key identifies the leader that received the promise, and that leader's term.
+        """
         self._released_term = Term(0)
         self._led: dict[MemberId, Term] = {}
         self.kept = 0
@@ -112,9 +118,9 @@ class PromisesKept:
                 self._check_vote(sender, to, message.term, now)
 
     def on_exit_notice(self, member: MemberId) -> None:
-        """Record that a watchdog has reported the crash of `member`.
+        """Record that the watchdog process of `member` has reported the member's crash.
 
-        Members that promised `member` not to vote are now free to vote again.
+        If `member` was the leader, its followers had promised not to vote. The report ends those promises.
         """
         self._released_term = max(self._released_term, self._led.get(member, Term(0)))
 
@@ -127,9 +133,9 @@ class PromisesKept:
     def _check_vote(self, member: MemberId, candidate: MemberId, term: Term, now: float) -> None:
         """Check that a vote or vote request does not break any of the member's promises not to vote.
 
-        A promise to the leader of term T only forbids votes in terms after T. A vote in term T or earlier cannot
-        elect a newer leader, so it is harmless. A member can send such a vote late if a slow disk write delayed
-        it.
+        A promise to the leader of term T forbids only votes in later terms. A vote in term T or earlier is
+        harmless, because it cannot elect a newer leader. Such a vote can be sent after the promise if a slow disk
+        write delayed the vote.
         """
         promised = self._promised.get(member, {})
         for holder, until in list(promised.items()):
@@ -214,9 +220,9 @@ class EventsInOrder:
         self._is_over = False
 
     def on_event(self, event: Event, epoch_now: Epoch | None) -> None:
-        """Check that `event` is allowed to follow the member's earlier events.
+        """Check that `event` can validly follow the member's earlier events.
 
-        `epoch_now` is the member's current epoch as host, or None if the member is not the host.
+        If the member is currently the host, `epoch_now` is its epoch. Otherwise, `epoch_now` is None.
         """
         if self._is_over:
             raise Violation(f"{event} was emitted after Stopped")

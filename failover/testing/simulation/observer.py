@@ -1,7 +1,8 @@
 """Connects the simulated members to the invariant checkers.
 
-The observer intercepts method calls inside each member, and inspects the member's state after every step. It
-passes what it sees to the checkers, so the members and the checkers need not depend on each other.
+The observer intercepts method calls inside each member, and inspects the member's state after every simulation
+step. The observer then passes this information to the checkers. The members and the checkers therefore need not
+depend on each other.
 """
 
 from __future__ import annotations
@@ -60,7 +61,10 @@ class Observer:
         """A running checksum of everything observed. Identical runs produce the same value."""
         self._digest_every = digest_every
         self._host_sessions: dict[MemberProcess, Any] = {}
-        """For each live process that has been host, the object that represents its latest period as host."""
+        """Maps each live process that has been host to its most recent host session.
+
+        A host session is an uninterrupted period in which one member is the host.
+        """
         self._led: set[tuple[MemberId, Term]] = set()
         self._seen: dict[MemberProcess, tuple[object, ...]] = {}
         self._steps = 0
@@ -68,7 +72,10 @@ class Observer:
     # --- process start and exit ---
 
     def begins(self, process: MemberProcess, node: Components) -> None:
-        """Start observing a new member, by wrapping its internal methods to report calls to the checkers."""
+        """Start observing a new member.
+
+        Several of the member's internal methods are wrapped, so that each call also notifies the checkers.
+        """
         loop, server, replica, me = node.loop, node.server, node.replica, node.context.me
         self._before(process, server, "begin", lambda term: self._becomes_host(process, node, term))
         self._after(process, server, "begin", lambda *_: self._has_become_host(process, node))
@@ -92,7 +99,8 @@ class Observer:
     def ends(self, process: MemberProcess) -> None:
         """Stop observing a process that has exited.
 
-        If its watchdog reports a crash, the other members are released from their promises not to vote against it.
+        If the process was the leader, its followers had promised not to vote. Those promises end if the process's
+        watchdog reports a crash.
         """
         self._host_sessions.pop(process, None)
         self._seen.pop(process, None)
@@ -187,7 +195,10 @@ class Observer:
     # --- hosts ---
 
     def check_single_host(self) -> None:
-        """Check that at most one member, paused or not, considers itself the host by its own clock."""
+        """Check that at most one member considers itself the host.
+
+        Each member's lease is judged by that member's own clock. Paused members are included.
+        """
         self.one_host_session.run(
             (process.node.context.me, session.epoch)
             for process, session in self._host_sessions.items()
@@ -195,7 +206,7 @@ class Observer:
         )
 
     def host(self) -> MemberProcess | None:
-        """Return the process that is currently host, or None if there is no host or it is paused."""
+        """Return the current host's process. Return None if there is no host or the host is paused."""
         for process, session in self._host_sessions.items():
             if process.is_running and session.is_running():
                 return process
@@ -214,7 +225,7 @@ class Observer:
         self.check_single_host()
 
     def _proposed(self, process: MemberProcess, node: Components, index: LogIndex | None) -> None:
-        """Check that the host's lease was valid if the host accepted a proposed command.
+        """Check that the host did not accept a proposed command after its lease had expired.
 
         `index` is the command's log index, or None if the host rejected the command.
         """

@@ -1,7 +1,8 @@
-"""A simulated process: a trio run with its own clock, socket and disk.
+"""A simulated process: a trio event loop with its own clock, socket and disk.
 
-A process can be paused or suspended, and it either exits normally or crashes. A crash disconnects it from the
-network and the disk immediately, so the unwinding of its tasks has no visible effects.
+A process can be paused or suspended, and it either exits normally or crashes. A crash immediately disconnects the
+process from the network and the disk. Its tasks still run their cleanup code, but that code has no visible
+effects.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class Process:
         self.is_alive = True
         self.paused_until = self._busy_until = 0.0
         self.crash_countdown: int | None = None
-        """Counts down with each datagram sent and each disk write; the process crashes when it runs out.
+        """How many more sends and disk writes the process may perform before it crashes.
 
         None means that no crash is scheduled.
         """
@@ -88,7 +89,7 @@ class Process:
         return self.is_alive and self.paused_until <= self.world.true_time()
 
     def step(self) -> None:
-        """Run all tasks that are ready, and schedule the next step for the process's earliest deadline."""
+        """Run all tasks that are ready, and schedule this method to run again when the next timer expires."""
         if not self.is_running:
             return
         try:
@@ -226,7 +227,7 @@ class Process:
             self._run.unwind(self.clock.jump_to_trio)
 
     def _end(self) -> None:
-        """Clean up after the process has exited on its own or has reached its scheduled crash."""
+        """Clean up after the process has exited by itself, or crash it if `crash_countdown` has run out."""
         error = getattr(self._run.outcome, "error", None)
         if (
             self.crash_countdown is not None

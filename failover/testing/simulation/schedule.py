@@ -19,19 +19,21 @@ from failover.testing.simulation.faults import FAULT_WEIGHTS, Faults
 SILENT_CRASHES = 0.4
 """The fraction of crashes that also kill the watchdog, so that the other members get no crash report."""
 WITNESS_JOIN_PROBABILITY = 0.3
-"""The probability that a joining member is a witness, in clusters that started with a witness.
+"""The probability that a joining member is a witness. Applies only if the cluster started with a witness.
 
-A cluster admits only one witness, so such a join succeeds only if the previous witness has been removed.
+A cluster admits only one witness, so a new witness can join only after the previous one has been removed.
 """
 BUSY_S = (0.05, 0.1, 0.3, 1.0, 2.0, 10.0)
 """Possible durations, in seconds, for which application code blocks a member's event loop."""
 
 
 class FaultSchedule:
-    """Injects faults into a simulated cluster at random intervals until the simulation time `ends`.
+    """Injects faults into a simulated cluster at random intervals.
 
-    Each fault kind is implemented by the method with the same name in lowercase, which returns False if the fault
-    does not apply at that moment.
+    `ends` is the simulation time at which the injection stops.
+
+    Each `FaultKind` has its own method, such as `_crash_host` for `CRASH_HOST`. The method returns False if the
+    fault cannot be injected at that moment.
     """
 
     def __init__(self, world: SimulatedCluster, seed: int, faults: Faults, ends: float) -> None:
@@ -42,9 +44,9 @@ class FaultSchedule:
         self._is_witnessed = any(computer.is_witness for computer in world.computers)
         self._witness_rng = random.Random(f"stack witnesses {seed}")
         self._mover = self._rng.choice(world.computers)
-        """The only computer whose address may change.
+        """The only computer whose address is allowed to change.
 
-        If two members both changed their addresses while disconnected, they could never find each other again.
+        If two disconnected members both changed their addresses, neither could find the other again.
         """
         self._kinds = sorted(faults.strokes, key=lambda kind: kind.name)
         if self._kinds:
@@ -79,7 +81,7 @@ class FaultSchedule:
         return self._world.observer.host()
 
     def _later(self, seconds: float, action: Callable[[], None]) -> None:
-        """Schedule `action` after `seconds`, but no later than the end of the fault phase."""
+        """Schedule `action` to run in `seconds`, or when fault injection ends if that is sooner."""
         self._world.time.at(min(self._world.time.now + seconds, self._ends), action)
 
     # --- processes ---
@@ -286,7 +288,8 @@ class FaultSchedule:
         return True
 
     def _full_disk(self) -> bool:
-        # A full disk needs `SimulatedWriter`, which retries failed writes. It is not used when `disk_s` is None.
+        # Only `SimulatedWriter` retries the writes that a full disk rejects. If `disk_s` is None, the simulation
+        # does not use that writer, so skip this fault.
         if self._faults.disk_s is None:
             return False
         disk = self._any_computer().disk

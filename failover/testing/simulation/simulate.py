@@ -76,12 +76,15 @@ def simulate(
     After the fault phase, all faults are removed from a quorum of the members. These healthy members must elect a
     host within a simulated minute, and then reach the same state within another minute.
 
-    Your code must use the `random.Random` passed to `play` for random numbers, wait with `trio.sleep`, and read
-    time only from `host.time` and `context.time`. Threads and real sockets do not work in virtual time.
+    Your code must follow these rules:
+
+    - Get random numbers from the `random.Random` that is passed to `play`.
+    - Wait with `trio.sleep`, and read the time only from `host.time` and `context.time`.
+    - Use no threads or real sockets, because they do not work in virtual time.
 
     Args:
         machine: A callable that returns a new state machine, such as its class.
-        serve: The server function. If None, the host proposes every request as it arrives.
+        serve: The server function, which runs on the host. If None, the host proposes every request as it arrives.
         play: An async function that simulates one player. It receives the `Member` and a `random.Random`, and is
             cancelled when the process exits. If it raises any exception other than `Closed`, the run fails.
         check: Called with the state machine of each healthy member at the end of a run. It should raise an
@@ -95,12 +98,12 @@ def simulate(
         trace: A function, such as `print`, that is called with one line of text for each event in the simulation.
 
     Returns:
-        Statistics about the faults and events that the runs covered.
+        Statistics about the faults and events that occurred in the runs.
 
     Raises:
         Violation: The library or the application broke a guarantee. The message contains the seed, the last trace
-            lines, and a call that replays the run. In that call, replace the names `settings` and `faults` with
-            the values that you passed.
+            lines, and a line of code that replays the run. In that code, `settings` and `faults` are placeholders
+            for the values that you passed.
 
     Example:
         >>> import failover.testing
@@ -158,9 +161,10 @@ def _replay(machine: object, seed: int, seconds: float, members: int, **options:
 
 @dataclass(frozen=True, slots=True)
 class _Named:
-    """A placeholder for an argument that is shown by name instead of by value.
+    """A placeholder that prints as a variable name.
 
-    It is used to format the `simulate` call that replays a failed run.
+    When a run fails, the error message includes code that replays the run. That code shows some arguments as
+    placeholders instead of values.
     """
 
     __name__: str

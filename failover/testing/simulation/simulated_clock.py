@@ -31,7 +31,7 @@ class SimulatedClock:
         return self._shown + (self._true_time() - self._since) * self.rate + self._jumped
 
     def trio_now(self) -> float:
-        """Return the current reading of trio's clock."""
+        """Return the simulated time that `trio.current_time()` reports in this process."""
         return self.now() + self._trio_offset
 
     def true_time_at_trio(self, shown: float) -> float:
@@ -42,12 +42,15 @@ class SimulatedClock:
         return self._true_time() + max(0.0, shown - self.trio_now()) / self.rate + 1e-9
 
     def change_rate(self, rate: float) -> None:
-        """Change the rate of both clocks without changing their current readings."""
+        """Change how fast the member's clock and trio's clock run. Their current readings stay the same."""
         self._shown, self._since = self.now() - self._jumped, self._true_time()
         self.rate = rate
 
     def slept(self, seconds: float) -> None:
-        """Record that the computer has just slept for `seconds`, and leave that time out of trio's clock."""
+        """Record that the computer has just slept for `seconds`.
+
+        trio's clock stops during system sleep, so this method sets it back by the length of the sleep.
+        """
         self._trio_offset -= seconds * self.rate
 
     def jump_to_trio(self, shown: float) -> None:

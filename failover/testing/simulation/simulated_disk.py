@@ -33,7 +33,7 @@ class ProcessDied(BaseException):
 
 @dataclass(slots=True)
 class DurableState:
-    """A reference model of the data that one member has made durable."""
+    """An in-memory record of what one member's disk should contain after a crash."""
 
     hard_state: HardState
     entries: dict[LogIndex, Entry] = field(default_factory=dict)
@@ -60,9 +60,9 @@ class DurableState:
         self.snapshot = meta
 
     def holds(self, index: LogIndex, term: Term) -> bool:
-        """Return True if the entry with this index and term is stored or covered by the snapshot.
+        """Return True if the entry with this index and term is stored, or if the snapshot covers the index.
 
-        Index 0, which stands for the empty log, always returns True.
+        The result is always True for index 0, which stands for the empty log.
         """
         covered = self.snapshot is not None and index <= self.snapshot.last_index
         return covered or index == 0 or self._term_at(index) == term
@@ -104,7 +104,7 @@ class SimulatedDisk:
         return self._directory / f"{self._number}.db"
 
     def mount(self) -> MountedStorage:
-        """Open the storage for a new process, and check that it matches the reference model `durable`."""
+        """Open the storage for a new process, and check that its contents match `self.durable`."""
         assert self._mounted is None, "the disk is already mounted by another process"
         real: Storage
         if self._memory is not None:
@@ -113,7 +113,7 @@ class SimulatedDisk:
             # After a crash, `_path` points to a copy of the crashed process's file. Pass no computer id, so that
             # the storage does not reject the file as a copy.
             real = SqliteStorage(self._path, machine=lambda: None)
-            # Durability is simulated, so there is no need to wait for the real disk.
+            # Skip syncs to the real disk. A simulated crash does not lose unsynced data in real files.
             real._connection().execute("PRAGMA synchronous = OFF")
         try:
             self._compare(real.load())

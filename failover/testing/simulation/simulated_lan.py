@@ -26,7 +26,8 @@ class SimulatedLan:
     def open_for(self, computer: int) -> Callable[[str, Callable[[int], bytes]], SimulatedBoard]:
         """Return a function that opens a simulated mDNS endpoint on `computer`.
 
-        The function is used as `Surroundings.open_board`.
+        A simulated member calls that function instead of opening real mDNS sockets (see
+        `Surroundings.open_board`).
         """
 
         def open_board(bind: str, entropy: Callable[[int], bytes]) -> SimulatedBoard:

@@ -40,10 +40,10 @@ class Link:
     double: float = 0.0
     """The probability that a datagram is delivered twice."""
     profile: str = ""
-    """The name of a network profile to imitate, such as "office" or "hotspot", or "" for none.
+    """The name of a type of network to imitate, such as "office" or "hotspot", or "" for none.
 
-    With a profile, each computer also gets its own access link (its connection to the network), which stalls
-    independently of the others. `failover.FaultSettings.profile` lists the names.
+    `failover.FaultSettings.profile` lists the names. With a profile, each computer's connection to the network can
+    stall, independently of the other computers' connections.
     """
 
     def __post_init__(self) -> None:
@@ -56,7 +56,7 @@ class Network:
 
     def __init__(self, time: VirtualTime, rng: Random, link: Link, happened: Counter[str], seed: str) -> None:
         self.link = link
-        """The default latency, loss and duplication, used for every link that has no override in `slow`."""
+        """The default latency, loss and duplication of a link. `self.slow` can override them per link."""
         self.slow: dict[tuple[int, int], Link] = {}
         """Overrides of the link properties, keyed by (source, destination) computer."""
         self.cut: set[tuple[int, int]] = set()
@@ -122,9 +122,9 @@ class Network:
             self.carried += 1
             deliver: Action = partial(self._arrive, data, sender.public_address, target)
             if link.profile:
-                # Each computer has an access link (its own connection to the network), which can stall and then
-                # release its queued datagrams in order. Apply the random delay before the access links, because a
-                # delay after them would shuffle those datagrams.
+                # An access link is one computer's connection to the network. It can stall, and it then releases
+                # its queued datagrams in order. To preserve that order, apply the random delay first, and only
+                # then pass the datagram through the two access links.
                 deliver = partial(self._cross, receiver.computer, link.profile, "received", deliver)
                 deliver = partial(self._cross, sender.computer, link.profile, "sent", deliver)
             self._time.after(delay, deliver)

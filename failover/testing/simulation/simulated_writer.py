@@ -24,7 +24,7 @@ Call = Callable[[Callable[[], None]], None]
 
 
 class SimulatedWriter:
-    """Implements the disk writer's `Writer` interface in virtual time, with injected faults."""
+    """A `Writer` that performs disk writes in virtual time and simulates disk faults."""
 
     def __init__(
         self,
@@ -51,7 +51,10 @@ class SimulatedWriter:
         self._batch: tuple[Write, ...] = ()
         """The writes in the transaction that is in progress."""
         self._job: tuple[Job, Done] | None = None
-        """The storage job in progress and its completion callback. It is None while `_batch` is being written."""
+        """The running background job, such as a snapshot write, and the callback for its result.
+
+        A job and a batch of log writes never run at the same time.
+        """
         self._is_refused = False
         self._is_dead = False
         self._idle = trio.Event()
@@ -65,16 +68,16 @@ class SimulatedWriter:
         self._enqueue((job, done))
 
     async def close(self) -> None:
-        """Wait for the queued work to finish, unless the disk is full, and then stop."""
+        """Wait for the queued work to finish, then stop the writer. If the disk is full, stop at once."""
         if not self._is_dead and self._is_busy and not self._is_refused:
             self._idle = trio.Event()
             await self._idle.wait()
         self._is_dead = True
 
     def crash(self) -> None:
-        """Simulate a crash, in which only a random part of the work in progress reaches the disk.
+        """Simulate a crash. Only a random portion of the writes in progress reaches the disk.
 
-        Call this only from inside the process's trio run.
+        This method must be called from the simulated process's own trio event loop.
         """
         if self._is_dead:
             return

@@ -1,9 +1,13 @@
 """One simulation run: a fault phase that tests safety, then a recovery phase that tests liveness.
 
-The recovery phase removes all faults from a randomly chosen quorum of members. Each of the remaining members might
-get a permanent fault: its computer is powered off, its network fails in one or both directions, or its disk is
-full or stalled. Within a time limit, the healthy quorum must elect a host, serve requests and reach the same
-state.
+The recovery phase removes all faults from a randomly chosen quorum of members. Within a time limit, these healthy
+members must elect a host, serve requests and reach the same state.
+
+A member outside that quorum might get one permanent fault:
+
+- Its computer is powered off.
+- Its network connection fails in one or both directions.
+- Its disk is full or stalled.
 """
 
 from __future__ import annotations
@@ -34,10 +38,10 @@ from failover.testing.simulation.world import Program
 
 FAULT_PHASE_S = 30.0
 ELECTION_LIMIT_S = 60.0
-"""Time limit for electing a host in the recovery phase.
+"""Time limit for electing a host after fault injection has ended.
 
-The limit is long because members may have to reconnect first. They retry a handshake after up to 5 s, or after up
-to 30 s if they consider the peer failed.
+The limit is long because members may have to reconnect first. A member waits up to 5 s before retrying a
+handshake. If it believes that the peer has failed, it waits up to 30 s.
 """
 CONVERGENCE_LIMIT_S = 60.0
 RETRY_DELAY_S = 0.2
@@ -77,10 +81,10 @@ class ClusterTrial:
             linearizability.
         members: The initial number of members, or None to choose the number at random.
         faults: The faults to inject, or None for a random configuration.
-        witness: Whether to add a witness. None means a random choice for the example game, and no witness for any
-            other program.
-        stormy_s: Length of the fault phase in simulated seconds.
-        settle: Called with the simulated cluster at the end of the run, for final checks.
+        witness: Whether to add a witness. If None, the example game gets a witness at random, and any other
+            program gets no witness.
+        stormy_s: How long to inject faults, in simulated seconds.
+        settle: A function that performs final checks. It receives the simulated cluster at the end of the run.
         trace: Called with one line of text for each event in the simulation.
     """
 
@@ -124,7 +128,7 @@ class ClusterTrial:
             self._game.world = self.simulation
 
     def run(self) -> TrialResult:
-        """Run the fault phase and the recovery phase, and return the run's statistics.
+        """Inject faults, wait for the cluster to recover, and return the run's statistics.
 
         Raises:
             Violation: A guarantee was broken, or the cluster did not recover in time.
@@ -140,7 +144,8 @@ class ClusterTrial:
                 self._settle(world)
             observer = world.observer
             outcome = TrialResult(
-                # Include the next random number in the checksum, so that any difference in RNG use changes it.
+                # Include the RNG's next value in the checksum. Two runs then get different checksums if one run
+                # drew more random numbers than the other.
                 zlib.crc32(f"{observer.digest} {world.rng.random()}".encode()),
                 world.time.now,
                 observer.one_host_session.tenures,
@@ -154,7 +159,7 @@ class ClusterTrial:
         return outcome
 
     def _begin(self) -> None:
-        """Create the cluster and join the other members over a fault-free network."""
+        """Create the cluster and let the other members join. The network has no faults during this step."""
         world, faults = self.simulation, self.faults
         rng = random.Random(f"stack disks {self._seed}")
         for _ in range(self.members):
@@ -173,7 +178,7 @@ class ClusterTrial:
     def _make_healthy(self) -> list[Computer]:
         """Remove all faults from a quorum of computers, and return those computers.
 
-        Each of the other computers may get a random permanent fault.
+        A computer outside that quorum might get a permanent fault, chosen at random.
         """
         world = self.simulation
         if self._game is not None:
@@ -202,8 +207,8 @@ class ClusterTrial:
         match sickness:
             case "off":
                 computer.crash(silently=True)
-            # A full disk needs `SimulatedWriter`, which retries failed writes. It is not used when `disk_s` is
-            # None.
+            # Only `SimulatedWriter` retries the writes that a full disk rejects. If `disk_s` is None, the computer
+            # does not use that writer, so skip this fault.
             case "disk full" if computer.disk_s is not None:
                 computer.disk.is_full = True
             case "disk hangs":
@@ -214,9 +219,10 @@ class ClusterTrial:
             world.network.cut.update((other, computer.number) for other in others)
 
     def _choose(self) -> list[Computer]:
-        """Choose a random set of computers that can elect a leader without any other computer.
+        """Choose a random set of computers that can elect a leader without help from other computers.
 
-        The set must be a quorum of the committed membership, and also of the newest membership in its own logs.
+        The chosen computers must form a quorum of the committed membership. Their logs might contain a newer,
+        uncommitted membership. They must form a quorum of that membership too.
         """
         world, rng = self.simulation, random.Random(f"stack healthy {self._seed}")
         committed = world.observer.one_history.membership
@@ -229,12 +235,12 @@ class ClusterTrial:
         return members
 
     def _has_host(self, healthy: list[Computer]) -> bool:
-        if self.simulation.observer.host() is not None:  # any host counts, even one that is not in `healthy`
+        if self.simulation.observer.host() is not None:  # the host need not be one of the healthy computers
             return True
         if not is_quorum(reachable_members(healthy), newest_membership(healthy)):
-            # The healthy computers are no longer a quorum, so stop waiting for a host. This happens if a learner
-            # became a voter just before it was disconnected. It also happens if the quorum now needs the vote of a
-            # faulty member.
+            # The healthy computers no longer form a quorum, so stop waiting for a host. This can happen if the set
+            # of voters changed after the healthy computers were chosen. For example, a learner might have become a
+            # voter just before it was disconnected. A quorum might then need the vote of a faulty member.
             self.simulation.happened["quorum moved away"] += 1
             return True
         return False
@@ -301,10 +307,10 @@ def draws_witness(seed: int, players: int) -> bool:
 RACE = Timing(
     heartbeat_s=0.1, promise_s=1.0, promise_ceiling_first_s=1.0, margin_s=0.002, stagger_s=0.002,
 )  # fmt: skip
-"""Timing settings with fast elections and long leases, chosen to expose broken promises.
+"""Timing settings that make it easy to detect a member that votes after promising not to.
 
-If a member votes after promising not to, a new host is elected while the old host's lease is still valid. The
-checkers then find two hosts.
+Elections are fast and leases are long. A forbidden vote therefore elects a new host while the old host's lease is
+still valid, and the checkers find two hosts.
 """
 
 
@@ -324,7 +330,7 @@ def draw_settings(rng: random.Random, link: Link) -> Settings:
 
 
 def applied(computer: Computer) -> int:
-    """Return the applied index of the computer's member, or 0 if the member is not open."""
+    """Return the last log index that the computer's member has applied, or 0 if no member is running."""
     process = computer.process
     return 0 if process is None or process.node is None else core_of(process.node).applied_index
 
@@ -350,13 +356,14 @@ def can_connect(one: Computer, other: Computer) -> bool:
 
 
 def addresses(one: Computer, other: Computer) -> tuple[Address | None, ...]:
-    """Return the addresses that `one` knows for `other`.
+    """Return the addresses at which computer `one` believes that it can reach computer `other`.
 
-    The result is empty only if `one` does not regard `other` as a member. An element is None if `one` has no
+    The result is empty only if `one` does not regard `other` as a member. The result contains None if `one` has no
     active route to `other`.
     """
     if one.process is None or one.process.node is None or other.member is None:
-        return (other.address,)  # a member has not started yet; assume that `one` will learn the right address
+        # One of the two members has not started yet, so assume that `one` will learn the right address.
+        return (other.address,)
     peer = one.process.node.engine._peers._members.get(other.member)
     noted = [
         info.parsed_addresses() for info in one.process.node.startup.known.members if info.member == other.member

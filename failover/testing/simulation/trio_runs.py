@@ -1,8 +1,10 @@
 """Runs several trio event loops ("runs") in one thread, and lets the simulation step each one.
 
-Each simulated process is a separate trio run in guest mode, with the simulation as its host loop. trio's public
-API allows only one run per thread, so this module uses trio's private API. No other module does. The following
-internals are used (checked with trio 0.27 to 0.35):
+Each simulated process is a separate trio run. The runs use trio's guest mode, in which another event loop drives
+trio. Here, that other loop is the simulation.
+
+trio's public API allows only one run per thread, so this module uses trio's private API. It is the only module
+that does so. The following internals are used (checked with trio 0.27 to 0.35):
 
 - `GLOBAL_RUN_CONTEXT` holds the thread's current run. It is set before each step and restored afterward.
 - The async generator hooks, which trio installs once per run, are set and restored in the same way.
@@ -36,7 +38,11 @@ class UnsupportedTrio(RuntimeError):
 
 
 class Stuck(RuntimeError):
-    """Raised if a trio run is in a busy loop, or never exits because a task is shielded from cancellation."""
+    """Raised if a simulated trio event loop cannot make progress.
+
+    Either a task is in a busy loop, or a task that is shielded from cancellation keeps the event loop from
+    exiting.
+    """
 
 
 def check_trio() -> None:
@@ -68,7 +74,7 @@ def deterministic_runs(rng: Random) -> Iterator[Callable[[], bool]]:
     before = (trio_run._ALLOW_DETERMINISTIC_SCHEDULING, trio_run._r)
     is_main = threading.current_thread() is threading.main_thread()
     handler = signal.getsignal(signal.SIGINT) if is_main else None
-    context.clear()  # hide the caller's own trio run, if any, from the simulated ones
+    context.clear()  # if the caller is itself running under trio, hide its event loop from the simulation
     _set_scheduling(True, rng)
     if is_main:
         signal.signal(signal.SIGINT, interrupt)
@@ -164,9 +170,10 @@ class SteppedRun:
         return self.outcome is not None
 
     def inside(self) -> _Inside:
-        """Return a context manager in which trio calls, such as waking a task, act on this run.
+        """Return a context manager that makes this object's event loop the current trio event loop.
 
-        Call `step` after leaving the context manager.
+        Inside the `with` block, you can call trio functions, for example to wake a task. Call `step` after the
+        block.
         """
         return _Inside(self._runner, self._hooks)
 
@@ -179,17 +186,20 @@ class SteppedRun:
                 self._clock.is_idle = False
                 assert self._tick is not None
                 self._tick()
-                # The run is idle only if all tasks are waiting and trio's internal callback queue is empty. The
-                # queue can hold work while all tasks are waiting, even during shutdown.
+                # Even if all tasks are waiting, trio's internal queue can still hold callbacks. This is also true
+                # during shutdown. So keep stepping until all tasks are waiting and that queue is empty.
                 if self.outcome is not None or (self._clock.is_idle and not self._runner.entry_queue.size()):
                     return
         raise Stuck(f"a task is in a busy loop: {STEPS_MAX} steps without virtual time advancing")
 
     def unwind(self, jump: Callable[[float], None]) -> None:
-        """Step the run until it finishes, calling `jump` to advance its clock to each deadline.
+        """Run the event loop until all its tasks have finished, without waiting for timers.
+
+        Whenever the loop is idle, `jump` is called with the time of the next timer. `jump` must advance the loop's
+        clock to that time.
 
         Raises:
-            Stuck: The run does not finish.
+            Stuck: The tasks never finish.
         """
         for _ in range(STEPS_MAX):
             self.step()

@@ -61,7 +61,7 @@ class World:
         self.clock_rates = clock_rates
         self.time = VirtualTime()
         self.happened: Counter[str] = Counter()
-        """How often each fault and notable event occurred, which shows what a simulation run has exercised."""
+        """Counts of the faults and notable events so far. The counts show what the run has tested."""
         self.network = Network(self.time, self.rng, link or Link(), self.happened, str(seed))
         self.lan: SimulatedLan | None = None
         """The simulated LAN for mDNS discovery, if any. Set it before the first computer starts."""
@@ -70,7 +70,10 @@ class World:
         self.dns_lookups: Counter[str] = Counter()
         """Number of DNS lookups for each host name."""
         self.exit_notices: list[bytes] = []
-        """All crash reports that watchdogs have sent. The `REPLAY_EXIT_NOTICE` fault resends them."""
+        """Every crash report sent so far, kept so that the `REPLAY_EXIT_NOTICE` fault can resend one.
+
+        When a member crashes, its watchdog process sends such a report to the other members.
+        """
         self.last_lines: deque[str] = deque(maxlen=TRACE_KEPT)
         self.is_interrupted: Callable[[], bool] = lambda: False
         """Returns True once Ctrl+C has been pressed."""
@@ -101,14 +104,18 @@ class World:
             self._violation = self._violation or error
 
     def check(self) -> None:
-        """Raise KeyboardInterrupt after Ctrl+C, or the first exception that a checker raised inside a process."""
+        """Raise an exception if the simulation must stop.
+
+        After Ctrl+C, the exception is KeyboardInterrupt. Otherwise, it is the first exception that
+        `capture_violations` saved, if any.
+        """
         if self.is_interrupted():
             raise KeyboardInterrupt
         if self._violation is not None:
             raise self._violation
 
     async def resolve(self, host: str) -> list[str]:
-        """Look up a host name in the simulated DNS. Used as `Surroundings.resolve`."""
+        """Look up a host name in the simulated DNS. Simulated members call this instead of the real resolver."""
         await trio.lowlevel.checkpoint()
         self.dns_lookups[host] += 1
         if host not in self.names:
