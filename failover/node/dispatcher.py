@@ -180,8 +180,8 @@ class Dispatcher:
             self._components.joiners.on_request(sender, message)
         elif isinstance(message, Lineage) and self._components.generations.is_relative(sender):
             self._components.generations.on_lineage(sender, message)
-        # Drop anything else, such as a late response to this member's own join request, or a `Lineage` message
-        # from a peer that was never a member.
+        # Drop all other messages. Examples are a late response to this member's own join request, and a message
+        # about forked history (`Lineage`) from a peer that was never a member.
         else:
             self._components.engine.counters["guest: message not allowed"] += 1
 
@@ -195,8 +195,8 @@ class Dispatcher:
         """Stop this member, because a peer reports that it was removed at or before log index `index`."""
         parts, cluster_info = self._components, self._components.replica.cluster_info
         if index <= parts.replica.applied_index and cluster_info is not None and self._me in cluster_info.members:
-            # The removal notice is stale: this member has applied the log up to that index and is still in the
-            # cluster.
+            # The peer's report is out of date. This member has already applied the log up to `index`, and is still
+            # in the cluster.
             return
         if not parts.lifecycle.was_removed:
             self._emit(MemberLeft(self._me, cluster_info.name_of(self._me) if cluster_info is not None else ""))

@@ -148,23 +148,22 @@ class GroupBootstrap:
         self._info = MemberInfo(me, name, addresses[:ADDRESSES_MAX], versions).sanitized()
         self._start = CreatorElection(me, channel.group.machines, self._clock())
         self._source_addresses: dict[MemberId, str] = {}
-        """The address from which each computer sent its `Hello`.
+        """The source address of each computer's `Hello` messages.
 
-        The other computers can use that address to reach the sender. This computer is included, because it also
-        receives its own `Hello`.
+        A source address is useful because the other computers can reach the sender there. The dictionary also has
+        an item for this computer, which receives its own `Hello`.
         """
         self._may_create_at = -math.inf
         self._log_at = self._clock() + LOG_INTERVAL_S
 
     async def run(self, promise_ceiling_s: float) -> str | None:
-        """Wait until the group has a cluster.
+        """Wait until the group has a cluster, and return a ticket for joining that cluster.
 
-        Returns:
-            The ticket for joining the cluster. Returns None instead if this computer is one of the initial
-            members, in which case its storage has been initialized.
+        Returns None if this computer is one of the cluster's initial members. An initial member needs no ticket,
+        because this method initializes its storage directly.
 
         Raises:
-            FoundedElsewhere: an earlier attempt to create or join a cluster with this storage was interrupted.
+            FoundedElsewhere: the storage is left over from an interrupted attempt to create or join a cluster.
         """
         if self._storage.identity() is not None:
             raise FoundedElsewhere(
@@ -227,9 +226,9 @@ class GroupBootstrap:
     def _draft_cluster(self, founders: list[Hello]) -> StaticBootstrap:
         """Return the parameters of the new cluster, including its initial members.
 
-        Some of the group's computers may not have started yet. For each missing computer, the cluster gets a
-        placeholder: a voter with a random id that never runs. A quorum is therefore a majority of the whole group,
-        not just of the running computers.
+        Some of the group's computers might not have started yet. The cluster gets a placeholder for each missing
+        computer. A placeholder is listed as a voter, but has a random id and never runs. The placeholders ensure
+        that a quorum is a majority of the whole group, not just of the running computers.
         """
         infos = [self._info, *(MemberInfo(h.member, h.name, h.addresses, h.versions) for h in founders)]
         infos = [replace(info, addresses=self._reachable(info)) for info in infos]
@@ -263,7 +262,7 @@ class GroupBootstrap:
     def _join(self, ticket: Ticket, promise_ceiling_s: float) -> None:
         """Store this computer's member id and private key, in preparation for joining with `ticket`.
 
-        The computer then joins with the same id that it announced in its `Hello`.
+        This computer has already announced the id in its `Hello` messages, so it must join under the same id.
         """
         identity = Identity(self._info.member, self._private_key, ticket.cluster)
         self._storage.found(identity, HardState(Term(0), None, promise_ceiling_s))

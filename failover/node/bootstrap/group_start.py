@@ -1,11 +1,12 @@
 """Elects the computer that creates a `Group`'s cluster. Like the Raft core, this module does no I/O.
 
-Each computer supports one candidate, which it names in the `Hello` messages that it sends periodically. It chooses
-the smallest id among itself and the peers that it can reach in both directions. A candidate creates the cluster
-when a majority of the group supports that candidate at the same time.
+Each computer supports one candidate, and names that candidate in periodic `Hello` messages. A computer considers
+itself and every peer with which it has two-way contact. Of those computers, it supports the one with the smallest
+id. A candidate creates the cluster once it has the support of a majority of the group at the same time.
 
-Before a computer switches candidates, it withdraws its support. It then waits until its last `Hello` for the old
-candidate has expired. Two candidates therefore almost never have a majority at once.
+A computer that switches candidates first withdraws its support from the old candidate. It supports the new
+candidate only after its last `Hello` for the old candidate has expired. Two candidates therefore almost never have
+a majority at once.
 
 Delayed datagrams can still produce two clusters, but that is safe. To elect a host, each cluster needs votes from
 a majority of the whole group. A computer belongs to only one cluster, so at most one of the two clusters can ever
@@ -59,9 +60,9 @@ class CreatorElection:
             self._hellos[hello.member] = _ReceivedHello(hello, now)
 
     def recent_senders(self, now: float) -> tuple[MemberId, ...]:
-        """Return the ids of the computers from which a `Hello` arrived recently.
+        """Return the ids of the computers that sent a `Hello` in the last `REACHABLE_S` seconds.
 
-        The number of ids is limited to the configured size of the group.
+        The result never holds more ids than the configured number of computers in the group.
         """
         received = [member for member, received in self._hellos.items() if now - received.at <= REACHABLE_S]
         return tuple(sorted(received)[-self._machines :])

@@ -45,8 +45,10 @@ NOTE_CLUSTER = "cluster"
 `JoinAccepted`. A member needs this record to find the other members after a restart.
 """
 NOTE_TICKET = "ticket"
-"""The key of the metadata record that stores the invite id of the last ticket that this member joined with. It
-keeps the member from using the same ticket again on its next start.
+"""The key of the metadata record that identifies the last ticket that this member used.
+
+The value is the ticket's invite id. The record keeps the member from using the same ticket again on its next
+start.
 """
 
 
@@ -84,8 +86,10 @@ class JoinClient:
     async def join(self, ticket: Ticket, known: JoinAccepted | None) -> JoinAccepted:
         """Join with a ticket, and return the cluster's secrets and members.
 
-        An existing member passes its stored secrets and members as `known`. If the members named in the ticket are
-        unreachable, this method returns `known` instead of raising.
+        Args:
+            ticket: the ticket to join with.
+            known: the stored secrets and members if this is an existing member, or None for a new member. If the
+                join times out, an existing member gets `known` back instead of an exception.
 
         Raises:
             NotAdmitted, StorageCopied: see `ask`.
@@ -239,15 +243,18 @@ def joiner_secrets(ticket: Ticket) -> Secrets:
 def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
     """Return the ticket that an existing member should use to fetch the cluster's current secrets.
 
-    The cluster replaces its secrets whenever a member leaves. A member that missed too many of these changes while
-    offline gets no response from its peers. With a new ticket, the member can fetch the current secrets and keep
+    The cluster replaces its secrets whenever a member leaves. If a member misses too many replacements while
+    offline, its peers stop responding to it. With a new ticket, the member can fetch the current secrets and keep
     its identity.
 
-    The returned ticket lists only contacts that are already known as members, because an attacker can write a
-    ticket that names the attacker's own computer.
+    A ticket lists members to contact, but a forged ticket could list an attacker's computer. The returned ticket
+    therefore keeps only the contacts that this member already knows as members.
 
-    Returns None if no contact remains, if this member has already used the ticket, or if it already has the
-    ticket's key.
+    Returns None in any of these cases:
+
+    - None of the ticket's contacts is a known member.
+    - This member has already used the ticket.
+    - This member already has the cluster secret that the ticket contains.
     """
     if storage.get_note(NOTE_TICKET) == ticket.invite_id or any(
         each.entry_key == ticket.entry_key for each in known.secrets

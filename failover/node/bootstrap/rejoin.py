@@ -40,8 +40,9 @@ from failover.storage.scanned_files import retry_if_locked
 log = logging.getLogger("failover")
 
 NOTE_REJOIN = "rejoin"
-"""The key of the metadata record that stores an encoded `Rejoin` plan. On its next start, the member clears the
-record and attempts the plan once.
+"""The key of the metadata record that stores a plan to move to another branch of the cluster's history.
+
+The value is an encoded `Rejoin`. On its next start, the member clears the record and attempts the move once.
 """
 NOTE_PAST_GENERATIONS = "been"
 """The key of the metadata record that lists the generations (branches of the cluster's history) that this member
@@ -66,8 +67,8 @@ class Rejoin:
     been: Annotated[tuple[Generation, ...], MaxSize(PAST_GENERATIONS_MAX)]
     """The generations (branches of the cluster's history) that this member has belonged to.
 
-    Rejoining discards this member's log, so the member must never return to one of these generations. Their
-    members still rely on the votes and log entries that this member once stored.
+    This member must never return to any of these generations. Each of them still relies on the votes and log
+    entries that this member stored there, but rejoining discards that data.
     """
     contacts: Annotated[tuple[MemberInfo, ...], MaxSize(REJOIN_CONTACTS_MAX)]
 
@@ -178,7 +179,8 @@ def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -
 
     Args:
         positions: the (index, term) pairs of the local log, in ascending order.
-        shared: the peer's report of where each of its recent terms ends, and an upper bound on the result.
+        shared: describes the peer's log. `shared.terms` gives the last index of each recent term. `shared.index`
+            is an upper bound on the result.
     """
     ends = sorted((end.last_index, end.term) for end in shared.terms)
     lasts = [last for last, _ in ends]
@@ -186,9 +188,11 @@ def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -
         if index > shared.index:
             continue
         at = bisect_left(lasts, index)
-        # If the terms are equal, the logs match up to this index (Raft paper, section 5.3). The peer did not
-        # report where its oldest listed term begins, but that does not matter. A single leader wrote all entries
-        # of that term, and the peer's log matches that leader's log up to this index and possibly beyond.
+        # If both logs have the same term at this index, they match up to here (Raft paper, section 5.3).
+        #
+        # The peer reports only where each term ends, so the start of its oldest reported term is unknown. The
+        # comparison is safe for that term too. Both logs received that term's entries from the same leader, so
+        # both match that leader's log at least up to this index.
         if at < len(ends) and ends[at][1] == term:
             return index
         if at == 0:

@@ -142,8 +142,8 @@ async def open_transport(bind: str, port: int, storage: Storage, group: Group | 
 async def _bind_with_retry(kind: type[UdpTransport], bind: str, port: int) -> UdpTransport:
     """Open the socket, retrying briefly while the port is in use.
 
-    After a crash or an `exec`, the previous process's watchdog (a helper process that shares the socket) holds the
-    port for a moment.
+    A member shares its socket with a helper process, the watchdog. After a crash or an `exec`, the old watchdog
+    keeps the port open for a moment.
     """
     for _ in range(PORT_RETRIES):
         with suppress(PortInUse):
@@ -182,9 +182,10 @@ class StartOptions:
     """The addresses that the application configured, already validated by `argument_checks.check`."""
     versions: Versions
     promise_ceiling_s: float
-    """The initial limit on how long this member may promise not to vote for another host, in seconds.
+    """The initial limit on the length of this member's promises, in seconds.
 
-    The limit is written to new storage. Existing storage keeps its own limit.
+    A promise is a period in which the member refuses to vote for a new host. This value applies only to new
+    storage. Existing storage keeps the limit that it has recorded.
     """
     is_witness: bool
 
@@ -192,9 +193,10 @@ class StartOptions:
 async def bootstrap_group(
     channel: BootstrapChannel, storage: Storage, transport: OpenedTransport, start: StartOptions
 ) -> StartOptions:
-    """Create a cluster with the other computers of a `Group`, or get a ticket if their cluster exists.
+    """Create a cluster with the other computers of a `Group`, or get a ticket to their existing cluster.
 
-    Returns `start`, with the ticket if one was received. Does nothing if the storage already belongs to a cluster.
+    Returns the start options, updated with the ticket if one was received. Does nothing if the storage already
+    belongs to a cluster.
     """
     from failover.node.bootstrap.group_contact import GroupBootstrap  # noqa: PLC0415
 
@@ -209,7 +211,11 @@ async def bootstrap_group(
 async def open_identity(
     storage: Storage, transport: OpenedTransport, surroundings: Surroundings, start: StartOptions
 ) -> StartupState:
-    """Resume as the member in the storage if there is one. Otherwise join with the ticket, or create a cluster."""
+    """Resume the stored member, join a cluster, or create a cluster.
+
+    If the storage already holds a member, that member resumes. Otherwise a new member joins with the ticket, or
+    creates a cluster if there is no ticket.
+    """
     _check_start(storage, start)
     _check_kind(storage, is_witness=start.is_witness)
     identity = storage.identity() or _generate_identity(storage, start, surroundings.entropy)
@@ -252,11 +258,14 @@ async def _resume(
     known: JoinAccepted,
     surroundings: Surroundings,
 ) -> tuple[JoinAccepted, Rejoined | None]:
-    """Resume an existing member, and return the cluster's secrets and members.
+    """Resume an existing member.
 
-    The storage may hold a plan to move this member to another branch of the cluster's history. If that move
-    succeeds, the `Rejoined` event is returned too. Otherwise, if the application passed a new ticket, the member
-    uses the ticket to fetch the cluster's current secrets.
+    If the storage holds a plan to move to another branch of the cluster's history, this function attempts the
+    move. If no move takes place and `ticket` is new, the function uses the ticket to fetch the cluster's current
+    secrets.
+
+    Returns a pair. The first item holds the cluster's secrets and members. The second item is the `Rejoined` event
+    to emit, or None if the member did not move.
     """
     join_client.peers.set_generation(known.generation)
     plan = stored_rejoin(storage)
@@ -286,9 +295,11 @@ async def _join(
 
 
 def _check_start(storage: Storage, start: StartOptions) -> None:
-    """Raise an error if the member can neither resume, join nor create a cluster.
+    """Raise an error if the member cannot start with this storage and these options.
 
-    Also raises an error if the ticket and the storage belong to different clusters.
+    Raises:
+        StorageMissing: the storage belongs to no cluster, and neither a ticket nor `create` was given.
+        BadTicket: the ticket and the storage belong to different clusters.
     """
     identity = storage.identity()
     if storage.get_note(NOTE_CLUSTER) is None and start.ticket is None and not start.create:
@@ -397,4 +408,4 @@ def _open_peers(
 
 
 def _no_snapshots_yet(member: MemberId, header: object, size: int) -> None:
-    """Reject incoming snapshots during bootstrap. `Snapshots` replaces this callback when the member starts."""
+    """Reject an incoming snapshot. This callback is used only until the member has finished starting."""

@@ -35,8 +35,10 @@ class StaticBootstrap:
     generation: Generation
     secrets: Secrets
     first_term: Term
-    """The Raft term of the first log entries. It is higher than the terms of any cluster that these computers
-    created earlier, so that epochs, which applications use as fencing tokens, never decrease.
+    """The Raft term of the first log entries.
+
+    This term must be higher than every term of any earlier cluster on these computers. Applications use fencing
+    tokens (epochs) that are based on the term, and a fencing token must never decrease.
     """
     members: Annotated[tuple[MemberInfo, ...], MaxSize(INITIAL_MEMBERS_MAX)]
     """The initial voters, including placeholders for computers that have not started yet."""
@@ -47,8 +49,8 @@ class StaticBootstrap:
         Args:
             storage: the storage to initialize, which must be empty.
             private_key: the member's private key, 32 random bytes.
-            promise_ceiling_s: the initial limit on how long the member may promise not to vote for another host,
-                in seconds. Pass `Timing.promise_ceiling_first_s`.
+            promise_ceiling_s: the initial limit on the length of the member's promises, in seconds. A promise is a
+                period in which the member refuses to vote for a new host. Pass `Timing.promise_ceiling_first_s`.
 
         Raises:
             UsageError: the key does not belong to an initial member, or the storage is not empty.

@@ -1,15 +1,15 @@
 """Persists the metadata needed to detect storage that was copied or restored from an old backup.
 
-Such a copy lacks log entries, votes and promises not to vote that the other members rely on. A member must never
-run from a copy, and the library does not try to repair one.
+The other members rely on a member to remember its log entries, its votes and its promises not to vote. An outdated
+copy lacks some of that data. A member must never run from a copy, and the library does not try to repair one.
 
-Each start of a member gets a higher number, called its incarnation. Every peer remembers the latest incarnation
-that it has seen of that member. A copy has no record of that incarnation, so the peer detects the copy on first
+Every time a member starts, it takes a higher number, called its incarnation. Each peer remembers the member's
+latest incarnation. An outdated copy has no record of that incarnation, so the mismatch exposes the copy on first
 contact (`net.crypto.copy_detection`).
 
-This module stores the peers' latest incarnations, so that they survive a restart. A new incarnation is written as
-soon as it is seen, before any data from that peer. The write takes a few milliseconds. If this member crashes
-during that time, it forgets the new incarnation.
+This module stores the peers' latest incarnations, so that they survive a restart of this member. A peer's new
+incarnation is written immediately, before any other data from that peer. The write takes a few milliseconds. If
+this member crashes during the write, it forgets the new incarnation.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from failover.node.runtime.context import NodeContext
 NOTE_COPIED = "copied"
 """The key of the metadata record that marks this storage as an outdated copy.
 
-The record is written when a peer reports a start of this member that this storage does not know about. The value
-is the number of that start (its incarnation), in ASCII digits.
+Every start of a member has a number. The record is written when a peer has seen this member start with a number
+that this storage has no record of. The value is that number, in ASCII digits.
 """
 NOTE_INCARNATIONS = "met"
 """The key of the metadata record that stores each other member's latest known incarnation (a number that increases
@@ -77,10 +77,11 @@ def read_incarnations(note: bytes | None) -> dict[MemberId, SealedIncarnation]:
 
 
 class IncarnationRecorder:
-    """Records the latest start of each other member, so that an outdated copy of its storage is detected.
+    """Detects peers that run from an outdated copy of their storage.
 
-    Peers keep the same record about this member. If a peer proves that this member is running from a copy, this
-    class stops the member.
+    Every start of a member has a number, and this class stores the latest number of each peer. The peers store
+    this member's number in the same way. If a peer proves that this member is running from a copy, this class
+    stops the member.
     """
 
     def __init__(self, context: NodeContext) -> None:

@@ -1,9 +1,11 @@
 """Uses mDNS to find members on the LAN whose addresses changed while they were disconnected.
 
-The typical case is two laptops that both restart with new addresses. The search costs nothing while all members
-are connected: a member publishes and browses mDNS records only after a peer has been disconnected for a while.
-That peer does the same, since the disconnection is mutual. The records carry the address announcements that
-`net/lan/announcements.py` defines. An announced address is not trusted, and is used only to attempt a handshake.
+The typical case is two laptops that both restart with new addresses. A member publishes and browses mDNS records
+only after a peer has been disconnected for `MISSING_S` seconds. The peer has lost the connection too, so it starts
+searching as well. While all members are connected, the search costs nothing.
+
+Each mDNS record announces one member's addresses, in the format that `net/lan/announcements.py` defines. An
+announced address is not trusted, and is used only to attempt a handshake.
 """
 
 from __future__ import annotations
@@ -33,9 +35,9 @@ READ_INTERVAL_S = 0.25
 MISSING_S = 4.0
 """The mDNS search starts after a member has been disconnected for this many seconds.
 
-By then the member's known addresses have been tried, and any resulting failover is over. The search must not start
-during a failover, because starting mDNS delays the main loop by about 10 ms on a busy computer, and the host's
-lease can be as short as 50 ms.
+The delay leaves time to try the member's known addresses, and to finish a failover if the member was the host.
+Starting mDNS during a failover would be risky. It stalls the main loop for about 10 ms on a busy computer, and the
+host's lease can be as short as 50 ms.
 """
 LINGER_S = 30.0
 """The mDNS search continues for this many seconds after this member has connected to all its peers, because the
@@ -160,7 +162,10 @@ class LanSearch:
 
 
 def lan_bind_address(transport: Transport) -> str:
-    """Return the IPv4 address to bind for LAN discovery: the transport's own, or else "0.0.0.0"."""
+    """Return the IPv4 address to bind for LAN discovery.
+
+    The result is the address that the transport is bound to, or "0.0.0.0" if that address has no IPv4 equivalent.
+    """
     bound = transport.address.ip if isinstance(transport, UdpTransport) else ""
     if bound in ("::1", "127.0.0.1"):
         return "127.0.0.1"

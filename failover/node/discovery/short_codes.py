@@ -106,8 +106,8 @@ class OwnShortCode:
             valid_s: the code's lifetime in seconds.
             is_good: a callback that returns whether the ticket is still valid. The code is invalidated once the
                 callback returns False.
-            title: the game's title, as returned by `sanitize_title`. The title and the code are published on the
-                LAN. Pass "" to keep the game unlisted.
+            title: the game's title, as returned by `sanitize_title`. If a title is given, both the title and the
+                code are published on the LAN. Pass "" to publish neither.
 
         Raises PortInUse or Unreachable if the sockets cannot be opened.
         """
