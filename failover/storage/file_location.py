@@ -44,7 +44,7 @@ class FileLocation:
 
     salt: bytes
     machine: bytes
-    """A salted hash of the id that the operating system gives the computer. All zeros if there is no such id."""
+    """A salted hash of the computer's id (see `machine_id`), or all zeros if the computer has none."""
     device: int
     file_system: int
     """The file system's id (`f_fsid`). It is stable across reboots, whereas `device` (`st_dev`) may change."""

@@ -19,7 +19,7 @@ from failover.testing.simulation.faults import FAULT_WEIGHTS, Faults
 SILENT_CRASHES = 0.4
 """The fraction of crashes that also kill the watchdog, so that the other members get no crash report."""
 WITNESS_JOIN_PROBABILITY = 0.3
-"""The probability that a joining member is a witness. Applies only if the cluster started with a witness.
+"""The probability that a joining member is a witness, if the cluster started with a witness.
 
 A cluster admits only one witness, so a new witness can join only after the previous one has been removed.
 """
