@@ -52,15 +52,17 @@ stand in for computers that were not running when the cluster was created.
 GONE_S = 60.0
 """How long a surplus member must be disconnected before the host removes it, in seconds.
 
-A disconnected member is surplus if at least as many members are connected as the group has computers.
+For example, a group of three computers needs only three members. While three members are connected, any
+disconnected member is surplus.
 """
 
 
 class GroupMembers:
     """Replies to a `Group`'s bootstrap messages after this member has started.
 
-    The host replies to a `Hello` with a ticket. While there is no host, every member replies with `NoHost`. The
-    host also removes members that have been replaced.
+    A computer that has no cluster sends `Hello` messages, and the host replies with a ticket. While there is no
+    host, every member replies with `NoHost`. On the host, this class also removes disconnected members whose place
+    a new member has taken.
     """
 
     def __init__(self, components: Components, channel: BootstrapChannel) -> None:
@@ -123,8 +125,10 @@ class GroupMembers:
     def _may_give_up(self) -> bool:
         """Whether this member can abandon its cluster without losing data that could still be recovered.
 
-        A member whose log holds only the initial entries has no data to lose. A member with in-memory storage can
-        also give up, because the data of an in-memory cluster is lost anyway once most members have restarted.
+        This is true in two cases:
+
+        - The log holds only the initial entries, so there is no data to lose.
+        - The storage is in memory. An in-memory cluster loses its data anyway once most members have restarted.
         """
         return self._has_only_initial_entries or type(self._components.context.storage) is MemoryStorage
 
@@ -147,8 +151,8 @@ class GroupMembers:
     async def _answer(self, hello: Hello, source: Address) -> None:
         """Reply to a `Hello` from a computer that has no cluster yet.
 
-        If the sender is one of this cluster's initial members, the reply is `ClusterCreated`. Any other sender
-        gets a ticket from the host, or `NoHost` if there is no leader.
+        If the sender is one of this cluster's initial members, the reply is `ClusterCreated`. For any other
+        sender, the host replies with a ticket. If the cluster has no leader, this member replies with `NoHost`.
         """
         founding = self._founding
         if founding is not None and hello.member in {each.member for each in founding.members}:
@@ -171,7 +175,7 @@ class GroupMembers:
         self._tickets = {each: known for each, known in self._tickets.items() if now - known[0] < TICKET_S}
 
     async def _prune(self) -> None:
-        """If this member is the host, remove one disconnected member that has been replaced, if there is any."""
+        """Remove at most one disconnected member that the group no longer needs. Only the host does this."""
         now = self._components.loop.clock()
         self._expire_tickets(now)
         members = members_of(
@@ -187,7 +191,7 @@ class GroupMembers:
         if (
             self._components.server.session is None
             or len(members) <= self._channel.group.machines
-            or len(joined) < len(self._tickets)  # a removal would invalidate the unused tickets
+            or len(joined) < len(self._tickets)  # removing a member would invalidate the unused tickets
         ):
             return
         names = {each.name for each in members if each.is_connected}

@@ -1,8 +1,8 @@
 """Defines `Host`, the object that is passed to the server function.
 
-Every method checks in the calling thread that the host's lease has not expired. If the process is paused for
-longer than the lease, calls therefore fail from the moment it resumes, even before the server function is
-cancelled.
+Every method checks that the host's lease has not expired. The check runs in the caller's thread, and does not
+depend on the main loop. This matters if the process is paused for longer than the lease. When the process resumes,
+calls fail immediately, even before the server function is cancelled.
 """
 
 from __future__ import annotations
@@ -64,12 +64,13 @@ class Host(Generic[View]):
         """The time left on the host's lease in seconds, or 0 if this member is no longer the host.
 
         No other member can become the host before the lease ends, even if this member is disconnected or its
-        process dies. Use the value as a deadline for external work that must end before another host takes over.
-        That work then stops in time even if this process is unable to stop it.
+        process dies. If you start work in an external system, you can give that system this value as a timeout.
+        The work then ends before another host takes over, even if this process is unable to stop it.
 
         Reading this property turns off fast crash detection for this member, as `Settings(exit_notice=False)`
-        does. With fast crash detection, another member could take over after a crash before the lease has ended.
-        If you only need to know whether this member is still the host, use `is_running`.
+        does. Fast crash detection would break the guarantee above, because it lets another member replace a
+        crashed host before the lease ends. If you only need to know whether this member is still the host, use
+        `is_running`.
         """
         if self._session.is_running():
             self._session.context.exit_notice.turn_off()
@@ -90,9 +91,11 @@ class Host(Generic[View]):
     def requests(self) -> AsyncIterator[Request]:
         """Yield the members' requests in order of arrival. This host yields each request only once.
 
-        The iteration ends only by cancellation, when this member stops being the host. If you neither propose nor
-        refuse a request, its sender keeps retransmitting it, but the request is not yielded again until the next
-        host takes over. Several tasks may iterate at once to share the work.
+        The iteration never ends normally. It is cancelled when this member stops being the host. Several tasks may
+        iterate at once to share the work.
+
+        If you neither propose nor refuse a request, its sender keeps retransmitting it. This host ignores the
+        retransmissions, so the request stays unanswered until the next host receives it.
 
         Raises:
             NotHost: this member is no longer the host.
@@ -109,9 +112,9 @@ class Host(Generic[View]):
 
         Raises:
             NotHost: this member is no longer the host. Nothing was appended.
-            Overloaded: too many commands are waiting for a quorum. Nothing was appended. This is a subclass of
-                `NotHost`.
-            UsageError: the request has already been proposed or refused.
+            Overloaded: too many commands are waiting for a quorum. Nothing was appended. `Overloaded` is a
+                subclass of `NotHost`.
+            UsageError: the request passed as `answering` has already been proposed or refused.
         """
         index = self._session.propose(command, answering)
         if index is None:

@@ -48,7 +48,7 @@ class HostChanges:
 
         1. When this member first noticed the election.
         2. When the old host's last message arrived.
-        3. The duration of this member's last promise not to vote against the old host, in seconds.
+        3. This member's election timeout under the old host, in seconds.
         """
         self._own_end: StopReason | None = None
         """The reason why this member stopped being the host.
@@ -73,8 +73,8 @@ class HostChanges:
             voters = len(view.membership.voters) if view.membership else 0
             self._emit(QuorumLost(view.quorum_loss.reachable, voters, tuple(name for name in names if name)))
         elif view.quorum_loss is None and view.host is not None:
-            # If only this member was disconnected, it returns to the same host in the same term. No `HostChanged`
-            # follows in that case, so report here that the quorum is back.
+            # Report that the quorum is back. Waiting for `HostChanged` is not enough: if only this member was
+            # disconnected, the host has not changed, so that event is never emitted.
             self._regain_quorum()
 
     def on_stop_host(self, reason: StopReason) -> None:
@@ -89,8 +89,8 @@ class HostChanges:
         began_at, last_contact_at, promise_s = self._election or (now, now, 0.0)
         silence_s = max(0.0, began_at - last_contact_at) if self.term else 0.0
         cause = self._cause(silence_s, promise_s) if self.term else "founded"
-        # The old host was probably still running between its last message and the time when its next heartbeat was
-        # due. Do not count that heartbeat interval as downtime.
+        # The old host stopped at some point between two heartbeats. It was probably still running for part of the
+        # interval after its last message, so do not count that interval as downtime.
         if cause in ("crashed", "handed over"):
             silence_s = max(0.0, silence_s - self._heartbeat_s)
         reason = "silent" if cause == "crashed" else cause
@@ -111,8 +111,8 @@ class HostChanges:
         if self._view.crashed_term == self.term:
             return "crashed"
         # In a planned handover, the old host notifies the voters that it has released its lease. Learners are not
-        # notified, so they rely on timing. If the election began long before the old host could have timed out,
-        # they assume a handover.
+        # notified, so they rely on timing. A learner assumes a handover if the election began less than half an
+        # election timeout after the old host's last message.
         return "handed over" if self._view.released_term >= self.term or silence_s < promise_s / 2 else "silent"
 
     def _regain_quorum(self) -> None:

@@ -1,8 +1,11 @@
 """Receives sleep notifications from systemd-logind or elogind over the D-Bus system bus.
 
-logind broadcasts PrepareForSleep(true) and then waits, five seconds by default, until every "delay" inhibitor has
-been released. An inhibitor is a file descriptor, and closing it releases it. PrepareForSleep(false) follows after
-the system resumes or fails to suspend. See https://systemd.io/INHIBITOR_LOCKS/.
+A program can delay sleep by holding a "delay" inhibitor. An inhibitor is a lock in the form of a file descriptor,
+and the program releases the lock by closing the descriptor.
+
+Before the system sleeps, logind broadcasts PrepareForSleep(true). It then waits until all such locks are released,
+for at most five seconds by default. It broadcasts PrepareForSleep(false) after the system resumes or fails to
+suspend. See https://systemd.io/INHIBITOR_LOCKS/.
 """
 
 from __future__ import annotations
@@ -34,9 +37,10 @@ _PREPARE_FOR_SLEEP = MatchRule(
 
 
 async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
-    """Call `on_change` with the argument of each PrepareForSleep signal, delaying sleep until it returns.
+    """Call `on_change(True)` before the computer sleeps, and `on_change(False)` after it wakes.
 
-    Raises an exception if the system bus or logind is missing. Returns if the bus closes the connection.
+    Sleep is delayed until the callback returns. This function raises an exception if the system bus or logind is
+    missing, and returns if the bus closes the connection.
     """
     with trio.fail_after(CONNECT_TIMEOUT_S):
         bus = await open_dbus_connection("SYSTEM", enable_fds=True)
@@ -66,9 +70,9 @@ async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
 def _is_prepare_for_sleep(message: Message) -> bool:
     """Return whether the message is a PrepareForSleep signal that really comes from logind.
 
-    A broadcast signal can be trusted, because this process subscribes only to broadcasts from logind, and the bus
-    enforces that filter. The filter does not apply to a signal that is addressed directly to this process. Any
-    local program can send such a signal, so this function rejects signals that have a destination.
+    Only a broadcast signal can be trusted. This process subscribes only to logind's broadcasts, so the bus
+    delivers no broadcasts from other programs. However, any local program can send a signal directly to this
+    process. A direct signal has a destination field, so this function rejects signals with that field.
     """
     fields = message.header.fields
     return fields.get(HeaderFields.member) == "PrepareForSleep" and HeaderFields.destination not in fields

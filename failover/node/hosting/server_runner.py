@@ -1,7 +1,9 @@
-"""Runs the server function while this member is the host, and hands over if the function fails or hangs.
+"""Runs the server function while this member is the host.
 
-A member runs at most one server function at a time, because the Raft core does not make the member the host again
-until the previous call of the function has finished.
+If the function fails or hangs, this member hands the host role to another member.
+
+Two calls of the server function never overlap on one member. The Raft core does not make the member the host again
+until the previous call has finished.
 """
 
 from __future__ import annotations
@@ -37,7 +39,10 @@ POLL_INTERVAL_S = 0.25
 
 
 class ServeHung(FailoverError):
-    """The server function went too long without taking a waiting request or without calling `host.alive()`."""
+    """The server function appears to be hung.
+
+    Either it left waiting requests in the queue for too long, or it stopped calling `host.alive()`.
+    """
 
 
 class ServeReturned(FailoverError):
@@ -194,8 +199,8 @@ class ServerRunner:
         if not session.queue:
             session.taken_at = now
         if self._failure is not None:
-            # Try again to give up the host role, because the Raft core abandons a leadership transfer if its
-            # target is unresponsive.
+            # Try again to give up the host role. The previous attempt might have failed, because the Raft core
+            # abandons a leadership transfer if the chosen successor does not respond.
             self._abdicate()
         elif now - session.taken_at > settings.serve_hang_s:
             problem = (

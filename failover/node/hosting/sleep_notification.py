@@ -1,11 +1,12 @@
-"""Notifies a member that the computer is about to sleep, so that it can hand over in time.
+"""Notifies a member that the computer is about to sleep, so that it can give up the host role first.
 
 The notification only makes failover faster. Without it, the other members replace a sleeping host after the usual
-timeout, so every failure in this module is logged and otherwise ignored.
+timeout. Every failure in this module is therefore logged and otherwise ignored.
 
-On Linux, each member has its own connection to logind (see `logind`). Windows and macOS call back on a system
-thread instead. On those systems, the process registers one callback and never unregisters it, which rules out a
-late call into freed memory. The callback forwards each notification to all members that are open at the time.
+On Linux, each member has its own connection to logind (see `logind`). On Windows and macOS, the process registers
+a single callback, which the operating system calls on a separate thread. The callback forwards each notification
+to all open members. It is never unregistered, because the operating system might still call it after its memory
+had been freed.
 """
 
 from __future__ import annotations

@@ -2,17 +2,18 @@
 
 The notification is called the exit notice. It lets the peers elect a new host at once, without waiting for the old
 host's lease to expire. The notice must therefore never be sent while the member can still act as host. To be sure
-that the member's process has ended, the watchdog waits on an operating system handle for that process. A closed
-pipe would be no proof, because `exec` and `os.closerange` close pipes too.
+that the member's process has ended, the watchdog waits on an operating system handle for that process. Waiting for
+the member's pipe to close would not be enough, because `exec` and `os.closerange` also close pipes.
 
 A notice is valid only if it contains a secret that the watchdog generates. The member learns only the hash of that
-secret, called the commitment. The member publishes the hash, so that its peers can verify the notice.
+secret. The code calls this hash the commitment. The member publishes the hash, so that its peers can verify the
+notice.
 
 This file runs as a script under `python -I -S`, so it may import only the standard library. `watchdog_runner`
 starts the script and exchanges lines of ASCII with it:
 
     stdin, first line   PID HEADER SOCKET      the member's pid, the notice's header and the member's socket
-    stdout, once        COMMITMENT             written after the process handle has been opened
+    stdout, once        COMMITMENT             the secret's hash, written once the process handle is open
     stdin, afterwards   IP,PORT IP,PORT ...    the peers' addresses; each line replaces the previous one
 
 HEADER and COMMITMENT are in hex. SOCKET is either a file descriptor, or the result of `socket.share` in hex.
@@ -46,18 +47,20 @@ _SYS_PIDFD_OPEN = 434
 class ProcessHandle:
     """A reference to the member's process that stays valid even if its pid is reused.
 
-    The member could die, and its pid be reused, before this handle is opened. The handle would then refer to the
-    wrong process, but that is harmless. Peers accept the watchdog's crash report only if the member has published
-    the hash of the watchdog's secret. The watchdog reveals that hash only after opening the handle, so a member
-    that died earlier cannot have published it.
+    If the member dies before the handle is opened, another process might already have its pid. The handle then
+    refers to the wrong process, but no false crash report can result:
+
+    1. Peers accept a crash report only if the member has published the hash of the watchdog's secret.
+    2. The watchdog gives that hash to the member only after opening the handle.
+    3. A member that was already dead by then cannot have published the hash.
     """
 
     def __init__(self, pid: int) -> None:
         if sys.platform == "win32":
             self._handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, pid)
         elif os.getppid() != pid:
-            # The member should be the watchdog's parent. If the two run in different pid namespaces, `pid` may
-            # identify an unrelated process here.
+            # `pid` must identify the watchdog's parent, which is the member. A mismatch can mean that the watchdog
+            # runs in a different pid namespace, where `pid` might belong to an unrelated process.
             raise ProcessLookupError(f"process {pid} is not the watchdog's parent")
         elif sys.platform == "linux":
             self._handle = _open_pidfd(pid)
@@ -80,8 +83,8 @@ if sys.platform == "linux":
     def _open_pidfd(pid: int) -> int:
         if hasattr(os, "pidfd_open"):
             return os.pidfd_open(pid)
-        # Python lacks `os.pidfd_open` if it was built for an old glibc. The kernel may still support the system
-        # call, so call it directly.
+        # Python lacks `os.pidfd_open` if it was built for an old glibc. The kernel might still support
+        # `pidfd_open`, so make the system call through ctypes.
         import ctypes  # noqa: PLC0415  # costs memory that other builds can save
 
         descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(_SYS_PIDFD_OPEN, pid, 0)
@@ -130,8 +133,9 @@ class Watchdog:
                 self._destinations = [self._parse_address(word) for word in line.split()]
         finally:
             if not self._member.wait(EXIT_GRACE_S):
-                # The member closed the pipe but is still running, for example after an `exec`. Exit to release the
-                # shared UDP port, because the program may want to bind that port again.
+                # The member's process closed the pipe but is still running, for example after an `exec`. That
+                # process might want to bind its UDP port again. The watchdog shares the port, so it exits to
+                # release it.
                 os._exit(0)
 
     def _parse_address(self, word: str) -> tuple[str, int]:

@@ -48,8 +48,9 @@ def watchdog_command() -> list[str] | None:
         return [psutil.Process().exe(), WATCHDOG_ARGUMENT] if _has_freeze_support else None
     executable = sys.executable or ""
     if sys.platform == "win32":
-        # Use the base interpreter. A virtual environment's python.exe is only a launcher that runs the interpreter
-        # as a second process. `socket.share` needs the interpreter's pid, not the launcher's.
+        # Use the base interpreter. In a virtual environment, python.exe is only a launcher that starts the
+        # interpreter as a second process. The member would then see the launcher's pid, but it needs the
+        # interpreter's pid to pass its socket to the watchdog with `socket.share`.
         executable = getattr(sys, "_base_executable", executable)
     is_embedded = not sys.orig_argv or not _INTERPRETER_NAME.fullmatch(os.path.basename(executable))
     return None if is_embedded else [executable, "-I", "-S", os.path.abspath(watchdog.__file__)]

@@ -42,14 +42,15 @@ _REPLY_SIZE_MAX = 512
 async def run_watchdog(context: NodeContext, transport: Transport) -> None:
     """Keep a watchdog process running until cancelled, so that peers learn of a crash immediately.
 
-    The watchdog is not started until this member is a voter in a cluster with other members, since only then can
-    it become their host.
+    A watchdog is useful only if this member can become the host of other members. It is therefore not started
+    until this member is a voter and has at least one peer.
     """
     if not context.settings.exit_notice or context.replica.is_witness:
         return
     if not isinstance(transport, UdpTransport) or context.loop.clock is not system_clock:
-        # The watchdog needs a real UDP socket, because a custom transport stops working when this process ends.
-        # Simulations get no watchdog either, because they must not start real processes.
+        # The watchdog sends its report after this process has ended, so it needs a real UDP socket. A custom
+        # transport would no longer work by then. Simulations get no watchdog either, because they must not start
+        # real processes.
         return
     pid = os.getpid()
     while not _may_host_others(context):  # noqa: ASYNC110  # cheaper than waking up for every applied entry
@@ -62,8 +63,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         )
         return
     delay_s = RESTART_DELAY_MIN_S
-    # Leave the loop if this process is a fork of the member's process. A watchdog started here would mistake the
-    # fork's exit for a crash of the member.
+    # Leave the loop if this code is running in a forked child of the member's process. A watchdog started by the
+    # child would report the child's exit as a crash of the member.
     while context.exit_notice.is_on and os.getpid() == pid:
         level = logging.WARNING if delay_s == RESTART_DELAY_MIN_S else logging.DEBUG
         try:

@@ -1,12 +1,14 @@
 """Chooses which disconnected member the host evicts when the cluster is full.
 
-A member that closes remains a member, and a player who returns with a new storage file is a new member, so
-disconnected members accumulate. At most `MEMBERS_MAX` members receive the log. To admit one more, the host evicts
-the learner that has been disconnected longest.
+Disconnected members accumulate over time. A member stays in the cluster after it shuts down. If the player returns
+with a new storage file, the cluster gains a second member for that player.
 
-An evicted member is called inactive. It is removed from the Raft membership but stays in the replicated list of
-members, so its keys remain valid and it can return without a ticket. If more than `INACTIVE_MAX` members are
-inactive, the one that has been disconnected longest is removed permanently.
+At most `MEMBERS_MAX` members receive the log. To admit one more, the host evicts the learner that has been
+disconnected longest.
+
+An evicted member is called inactive. It is removed from the Raft membership, but stays in the replicated list of
+members. Its keys therefore remain valid, and it can return without a ticket. If more than `INACTIVE_MAX` members
+are inactive, the one that has been disconnected longest is removed permanently.
 """
 
 from __future__ import annotations
@@ -68,8 +70,8 @@ class AbsentMembers:
     def next_to_remove(self, cluster_info: ClusterInfo) -> MemberId | None:
         """Return an evicted (inactive) member that should be removed permanently, or None if there is none.
 
-        A member is chosen if there are more than `INACTIVE_MAX` inactive members, or if its old version keeps the
-        cluster from upgrading.
+        If more than `INACTIVE_MAX` members are inactive, the result is the member that has been disconnected
+        longest. Otherwise the result is an inactive member whose old version keeps the cluster from upgrading.
         """
         inactive = self._context.inactive_members()
         if len(inactive) > INACTIVE_MAX:
@@ -88,9 +90,9 @@ class AbsentMembers:
         return [member for member in self._context.active_members() if member in learners]
 
     def _longest_disconnected(self, members: Iterable[MemberId]) -> MemberId | None:
-        # Several members can tie, because this host may never have received a message from any of them. Break the
-        # tie by the session number of each member's last request. That number is based on the member's start time,
-        # so the member that started longest ago is chosen.
+        # All members that this host has never received a message from have the same last contact time. Among those
+        # members, choose the one that started longest ago. The session number in a member's last request serves as
+        # its start time, because the number is derived from that time.
         newest_session = self._context.replica.client_sessions.newest_session
         return min(
             members, key=lambda member: (self._last_contact_at(member), newest_session(member)), default=None
