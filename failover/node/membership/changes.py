@@ -3,7 +3,7 @@
 Membership has two layers:
 
 - The Raft membership lists the voters and learners. It changes as soon as a log entry is appended.
-- The cluster info holds names, addresses, invites and secrets. It changes only when a log entry is applied.
+- `ClusterInfo` holds names, addresses, invites and secrets. It changes only when a log entry is applied.
 
 An admission or removal updates both layers with a single log entry. This module adds and removes members, and the
 Raft core decides which members vote.
@@ -14,26 +14,27 @@ Raft core decides which members vote.
                        v   |
                       inactive
 
-A system action is a request that the library handles itself, such as an admission. Any member can send one to the
-host. A joiner is not a member yet, so the member that it contacted forwards its request (see `joiners`). The host
-then proceeds as follows:
+A system action is a request that the library handles itself, such as an admission. Any member can send a system
+action to the host. A joiner is not a member yet, so it contacts a member, which forwards the request (see
+`joiners`). The host then proceeds as follows:
 
-1. It refuses the action if the sender is not allowed to request it, or if any member's library is too old for it.
-2. For an admission, it checks the invite and the versions. If joiners need approval, it also asks the application
-   (see `join_approval`).
-3. It queues admissions, removals and new invites, and appends all other actions immediately.
-4. It starts a queued change only after it has applied the previous membership change. The previous change may have
-   used up an invite, so an admission is validated again at this point. A change that cannot start yet stays
-   queued, and does not block later changes.
+1. The host refuses the action if the sender is not allowed to request it. The host also refuses if any member's
+   library version does not support the action.
+2. For an admission, the host checks the joiner's invite and versions. If joiners need approval, the host also asks
+   the application (see `join_approval`).
+3. The host queues admissions, removals and new invites. It appends all other actions immediately.
+4. The host starts a queued change only after it has applied the previous membership change. The previous change
+   might have used up an invite, so an admission is validated again at this point. A change that cannot start yet
+   stays queued, and does not block later changes.
 
 The queue is not replicated. After a host migration, the senders retransmit their requests to the new host. A host
-never removes itself: it hands over, and its successor performs the removal. When the cluster has `MEMBERS_MAX`
-members, a disconnected learner is made inactive to free a slot (see `absent_members`).
+never removes itself: it hands over the host role, and its successor performs the removal. When the cluster has
+`MEMBERS_MAX` members, a disconnected learner is made inactive to free a slot (see `absent_members`).
 
-A departing member knows the cluster's secrets, so the host must replace them. During joint consensus, the
-departing member still votes and receives the log. The host therefore appends the new secrets only after joint
-consensus has ended. New invites wait just as long, because each invite contains a secret too. The cluster info
-records that new secrets are due, so that the next host can create them after a host migration.
+A departing member knows the cluster's secrets, so the host must replace them. During Raft's joint consensus phase,
+the departing member still votes and receives the log. The host therefore appends the new secrets only after that
+phase has ended. New invites also wait for the end of the phase, because each invite contains a secret.
+`ClusterInfo` records that new secrets are due, so that the next host can create them after a host migration.
 
 While no change is in progress, the host also upgrades the cluster to the newest application version and library
 features that all members support.
@@ -104,8 +105,9 @@ class MembershipChanges:
         self._returning: list[MemberId] = []
         """Members that were evicted while offline, have reconnected, and are waiting to receive the log again."""
         self._warned_full: set[MemberId] = set()
-        """Returning members that could not be reactivated because the cluster was full. The set ensures that the
-        warning is logged only once per member.
+        """Evicted members that tried to return while the cluster was full.
+
+        The set is used to log only one warning per member.
         """
         self._changes: list[_Change] = []
         self._closing: dict[bytes, LogIndex] = {}
@@ -158,9 +160,10 @@ class MembershipChanges:
             self._session.answer(caller, None)
 
     def on_member_without_host(self, member: MemberId) -> None:
-        """Handle a report that `member` has no leader, by adding it back to the Raft membership if it was evicted.
+        """Handle a message in which `member` reports that it has no leader.
 
-        A member without a leader sends such a report twice a second.
+        If `member` was evicted, the message shows that it is online again, so the host adds it back to the Raft
+        membership. A member without a leader sends this message twice a second.
         """
         if member not in self._returning and member in self._context.inactive_members():
             self._returning.append(member)
@@ -197,7 +200,7 @@ class MembershipChanges:
             else:
                 self._upgrade_version(cluster_info)
         if len(self._membership.members) > MEMBERS_MAX and self._is_idle():
-            self._make_room()  # a previous host with an older library version may have admitted too many members
+            self._make_room()  # a previous host with an older library version might have exceeded the limit
 
     @property
     def _membership(self) -> Membership:
@@ -218,16 +221,16 @@ class MembershipChanges:
         entropy = self._surroundings.entropy
         secrets = Secrets(version, SecretKey(entropy(32)), SecretKey(entropy(32)))
         if self._propose(None, NewSecrets(secrets)) is not None:
-            # Remember the version, so that the secrets are not replaced again while this log entry is waiting to
-            # be applied.
+            # Remember the version of the new secrets. Otherwise the host would generate secrets again while their
+            # log entry is waiting to be applied.
             self._appended_secrets_version = version
 
     def _upgrade_version(self, cluster_info: ClusterInfo) -> None:
         """Upgrade the cluster to the newest application version and library features that all members support."""
         due = cluster_info.supported_by_all()
         is_upgrade = (due.version, due.level) != (cluster_info.version, cluster_info.level)
-        # Check that this program itself supports the upgrade. The cluster's record of this member's versions may
-        # be wrong, because a different build of the program may have used the same storage earlier.
+        # Check that the running program really supports the new version. The cluster has a record of the versions
+        # that this member supports, but a different build might have written that record using the same storage.
         if not is_upgrade or incompatibility(self._replica.versions, due.version, due.level) is not None:
             self._checked_info = cluster_info
         elif (index := self._propose(None, due)) is not None:
@@ -318,7 +321,7 @@ class MembershipChanges:
         return self._change(membership.voters, learners, self._record(caller, action), witnesses)
 
     def _activate(self, member: MemberId) -> bool:
-        """Make an evicted member a learner again. Returns False if the attempt must be retried later."""
+        """Make an evicted member a learner again. Return False if the caller should try again later."""
         if member not in self._context.inactive_members():
             return True
         if len(self._membership.members) < MEMBERS_MAX:
@@ -331,8 +334,8 @@ class MembershipChanges:
     def _make_room(self) -> str:
         """Try to free a slot in a full cluster by evicting a disconnected learner.
 
-        Returns an error message if no learner can be evicted because all are connected. Otherwise returns "", even
-        if no learner has been disconnected long enough yet.
+        Returns an error message if all learners are connected, and "" otherwise. A result of "" does not mean that
+        a slot is free yet, because a learner is evicted only after it has been disconnected long enough.
         """
         if self._absent.are_all_connected():
             return f"the cluster is full: all {MEMBERS_MAX} members are connected, so one must leave first"
@@ -344,8 +347,8 @@ class MembershipChanges:
     def _remove(self, caller: Caller, member: MemberId) -> bool:
         membership = self._membership
         if member not in membership.members and member not in self._context.inactive_members():
-            # The member is already gone. If it asked to leave, send no refusal: a separate message notifies it
-            # that it has been removed.
+            # The member is no longer in the cluster. Refuse the request, unless the member was asking for its own
+            # removal. In that case, a separate message notifies the member that it has been removed.
             if member != caller.member:
                 self._session.refuse(caller, "cannot remove a member that is not in the cluster")
             return True

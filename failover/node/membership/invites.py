@@ -49,8 +49,8 @@ class Invites:
         asked = OpenInviteFor(entropy(INVITE_ID_SIZE), entropy(INVITE_SECRET_SIZE), uses, lifetime_s)
         invite = await self._ask(asked)
         with trio.move_on_after(self._context.settings.request_timeout_s) as in_time:
-            # Catch up with the log before building the ticket, because a member that has just restarted may not
-            # know all the other members yet.
+            # Catch up with the log before building the ticket. The ticket lists other members as contacts, and
+            # this member's list of members might be incomplete just after a restart.
             await self._reads.barrier()
         if in_time.cancelled_caught:
             raise OutcomeUnknown("timed out waiting for a host; try again")
@@ -68,6 +68,6 @@ class Invites:
         invite = asked.from_now(self._context.surroundings.unix_time())
         try:
             await self._requests.act(asked)
-        except Refused:  # an older host supports only invites with an absolute expiry time
+        except Refused:  # older hosts do not accept a lifetime, so retry with an absolute expiry time
             await self._requests.act(invite)
         return invite

@@ -1,11 +1,12 @@
 """Asks the host's application to approve each joiner, if `Settings.confirm_identity` is set.
 
-An approval stays pending while the joiner keeps retransmitting and this member remains the host. After a host
-migration, the new host asks its own application. A `JoinRequested` event is emitted for each new joiner, and the
-pending joiners are also available as a list in case the application missed events.
+A `JoinRequested` event is emitted for each new joiner. An application that missed events can also read the list of
+waiting joiners. A join request stays pending as long as the joiner keeps retransmitting it and this member remains
+the host. After a host migration, the new host asks its own application.
 
-The application answers by calling `Member.admit` or `Member.refuse`, rather than by returning from a coroutine. A
-game with its own event loop can therefore answer from a dialog, and an unanswered request leaves no task running.
+The application gives its decision by calling `Member.admit` or `Member.refuse`. The library does not await a
+callback for the decision. A game with its own event loop can therefore answer from a dialog, and an unanswered
+request leaves no task running.
 """
 
 from __future__ import annotations

@@ -31,8 +31,10 @@ UPDATES_PER_S, UPDATES_BURST = 1 / 60, 6.0
 adds an entry to the replicated log.
 """
 ANNOUNCE_S = 5.0
-"""How long an address update waits for a host to apply it, in seconds. After this timeout the member checks its
-addresses again, because a new address may restore contact with the host.
+"""How long this member waits for the host to accept an update of its addresses, in seconds.
+
+After a timeout, the member reads its own addresses again. They might have changed in the meantime, and a new
+address might restore contact with the host.
 """
 PUBLIC_ADDRESS_STABLE_S = 10.0
 """This member's public address, as its peers observe it, is published only after it has been stable for this many
@@ -61,7 +63,8 @@ class OwnAddress:
         """Return this member's info with its configured, local and public addresses."""
         local = list(map(str, self._local))
         outside = [str(self._public_address)] if self._public_address is not None else []
-        # A ticket has room for only a few addresses, so put one LAN address and the public address first.
+        # A ticket has room for only the first few addresses. Put the public address before all but one of the LAN
+        # addresses, so that both kinds fit.
         addresses = dict.fromkeys((*self._startup.given, *local[:1], *outside, *local[1:]))
         return replace(self._startup.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
 

@@ -49,8 +49,8 @@ UNKNOWN_PEERS_MAX = 8
 UNKNOWN_PEERS_S = 3.0
 """How long this member tries to reach a member that it knows only from a peer's member list, in seconds.
 
-At most `UNKNOWN_PEERS_MAX` such members are tried. Both limits protect unrelated computers, whose addresses a peer
-could put in its list.
+At most `UNKNOWN_PEERS_MAX` such members are tried. A peer could put the addresses of unrelated computers in its
+list. The two limits bound the traffic that this member would send to those computers.
 """
 NO_RESPONSE_S = 10.0
 """If no peer has responded within this many seconds after startup, the member logs a message that suggests a
@@ -75,9 +75,8 @@ class PeerDirectory:
         self._stored_records = StoredRecords.from_entries(stored, self._replica.kinds)
         """The members and secrets found in the stored log at startup, including those in unapplied entries.
 
-        The storage also holds members and secrets in its `NOTE_CLUSTER` metadata record, but that record may be
-        older than the log. The record reflects only applied entries, and a crash can prevent it from being
-        updated.
+        The `NOTE_CLUSTER` metadata record also holds members and secrets, but it can be older than the log. That
+        record is updated only after entries are applied, and a crash can prevent the update.
         """
         self._cluster_info_seen: ClusterInfo | None = None
         self._active_seen: dict[MemberId, MemberInfo] = {}
@@ -142,8 +141,9 @@ class PeerDirectory:
         invites = {invite.invite: invite.secret for invite in cluster_info.invites.values()}
         self._loop.with_peers(lambda peers, _: peers.set_invites(invites))
         if cluster_info.generation != self._engine.generation:
-            # This member has switched to a new generation (branch of the cluster's history), but has not applied
-            # that generation's first entry yet. Do not store the old generation's members and secrets.
+            # This member has switched to a new generation (branch of the cluster's history). It has not applied
+            # the new generation's first entry yet, so `cluster_info` still describes the old generation. Do not
+            # store those outdated members and secrets.
             return
         known = JoinAccepted(
             self._secrets_seen,
@@ -160,13 +160,15 @@ class PeerDirectory:
     ) -> dict[MemberId, Addresses]:
         """Return the other members and their addresses, merged from all available sources.
 
-        The applied state alone is not enough, because it may be out of date and omit the current host.
+        `cluster_info` alone is not enough. It reflects only the log entries that this member has applied, so it
+        might not even list the current host.
         """
         infos = dict(cluster_info.members) if cluster_info else {}
-        if self._was_behind:  # skip members whose removal is in the stored log but has not been replayed yet
+        if self._was_behind:  # skip members that the stored log removes, even before their removal is replayed
             infos = {member: info for member, info in infos.items() if member not in self._stored_records.departed}
-        # A joiner's replicated state does not list all current members yet. Add the members that were named in the
-        # reply to its join request, because the joiner needs them to receive the rest of the log.
+        # A joiner is still catching up, so its replicated state does not list all current members. It must be able
+        # to connect to the current members to receive the rest of the log. Add the members that were listed in the
+        # reply to its join request.
         if is_replaying:
             infos |= {info.member: info for info in self._startup.known.members}
         infos = self._introduced_to(infos.keys()) | infos
@@ -198,11 +200,11 @@ class PeerDirectory:
         self._loop.with_peers(lambda peers, now: peers.hurry(member, now))
 
     def _sync_secrets(self, cluster_info: ClusterInfo | None) -> None:
-        """Pass the newest cluster secrets that this member knows to the network layer.
+        """Give the network layer the newest cluster secrets that this member knows.
 
-        The replicated state is not the only source, because its secrets are outdated while the log is being
-        replayed. The cluster may have replaced its secrets several times since. Peers would then ignore this
-        member, and it would never receive the rest of the log.
+        The secrets are merged from the replicated state and from the storage. While the log is being replayed, the
+        replicated state can hold secrets that were replaced long ago. If this member used only those secrets, its
+        peers would ignore it, and it would never receive the rest of the log.
         """
         known = {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
         known |= {each.version: each for each in self._startup.known.secrets}
@@ -225,9 +227,9 @@ class PeerDirectory:
         return {info.member: info.parsed_names() for info in missing if info.member != self._id}
 
     def _is_behind(self) -> bool:
-        """Return whether this member is still replaying the log that it had stored at startup.
+        """Return whether this member is still replaying the log entries that were in its storage at startup.
 
-        Returns False if a leader has since overwritten the last of those entries.
+        The replay also counts as finished if a leader has overwritten the last stored entry.
         """
         index, term = self._stored
         is_unapplied = self._replica.applied_index < index
@@ -260,15 +262,15 @@ class PeerDirectory:
     def active(self) -> list[MemberId]:
         """The peers that this member tries to connect to.
 
-        Members that were evicted while offline are omitted, because it is up to them to reconnect.
+        Members that were evicted while offline are omitted. An evicted member must start the connection itself.
         """
         return sorted(self._members_seen.keys() - set(self._context.inactive_members()))
 
     def notify_removed(self, member: MemberId) -> None:
         """Notify a former member that it has been removed, if that member is currently connected.
 
-        The notice is not queued for a disconnected member, because it could be out of date by the time it is
-        delivered.
+        Nothing is queued for a disconnected member, because the message could be out of date by the time the
+        member reconnects.
         """
         if self._engine.is_connected(member):
             self._loop.send(member, Farewell(self._engine.with_core(Core.status).commit_index))
@@ -276,8 +278,11 @@ class PeerDirectory:
     def peer_list(self) -> Introduction:
         """Return the member list to send to a peer that has no leader.
 
-        The leader is listed first, followed by connected members and then by voters. The list includes unapplied
-        membership changes, because after a restart nothing is applied until there is a leader.
+        The leader comes first. Connected members come before disconnected members, and within each group, voters
+        come before learners.
+
+        The list includes membership changes that have not been applied yet. After a restart, this member applies
+        no entries until there is a leader, so its applied state can be out of date.
         """
         view, is_connected = self._engine.view, self._engine.is_connected
         voters = view.membership.all_voters if view.membership else frozenset()
@@ -311,8 +316,9 @@ class PeerDirectory:
                 warns_at = math.inf
                 self._log_if_no_response()
             if self._departures.recent or self._was_behind:
-                # Update the network layer again. The time for notifying a departed member may have run out, or the
-                # log replay may have finished.
+                # Update the network layer's member list, which can change without a new log entry. A departed
+                # member is dropped from the list after `REMOVAL_NOTICE_S` seconds. The list can also change when
+                # the log replay ends.
                 self.sync()
             if self._engine.view.leader is None:
                 self._forget_unresponsive_introduced()
@@ -327,10 +333,9 @@ class PeerDirectory:
             self.sync()
 
     def _log_if_no_response(self) -> None:
-        """Log a possible cause if no peer has responded since startup.
+        """If no peer has responded since startup, log that this member's secrets might be outdated.
 
-        Peers silently ignore a member whose secrets are outdated, so that member has no other way to learn of the
-        problem.
+        Peers silently ignore a member that has outdated secrets, so the lack of responses is the only symptom.
         """
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
@@ -342,7 +347,8 @@ class PeerDirectory:
 
     def _introduced_to(self, known: Collection[MemberId]) -> dict[MemberId, MemberInfo]:
         if self._engine.view.leader in known:
-            # This member knows the leader, so it will learn about the other members from the log.
+            # Forget the members that came from the peers' lists. They were needed only to find the leader, and
+            # this member will learn the full membership from the leader's log.
             self._introduced.clear()
         return dict(self._introduced)
 
@@ -428,9 +434,9 @@ class StoredRecords:
 
 Addresses = tuple[Address, ...]
 REMOVAL_NOTICE_S = 600.0
-"""For how many seconds after a removal this member still notifies the removed member on request.
+"""How long a removed member can still learn of its removal by contacting this member, in seconds.
 
-The removed member may have missed the first notification, for example because its computer was asleep.
+The removed member might have missed the first notification, for example because its computer was asleep.
 """
 DEPARTED_MAX = 16
 
@@ -438,18 +444,21 @@ DEPARTED_MAX = 16
 class Departures:
     """Tracks recently departed members, so that they can be notified of their removal despite packet loss.
 
-    A member counts as departed only if a committed and applied log entry has removed it. Being unknown to this
-    member is not enough. This member's log may lag behind, so an unknown peer may be a new member.
+    A member counts as departed only after the log entry that removes it has been committed and applied. An unknown
+    peer does not count as departed. It might be a new member whose admission has not reached this member's log
+    yet.
 
-    A departing member is not notified while Raft may still need its vote. After its departure, the only message
-    accepted from it is a request for the member list. The reply to that request notifies it of its removal.
+    A departing member is not notified while Raft might still need its vote. Once it has departed, this member
+    accepts only one kind of message from it: a request for the member list. This member replies with the
+    notification instead of the list.
     """
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._recent: dict[MemberId, tuple[float, Addresses]] = {}
-        """For each departed member, the time until which it can be notified of its removal, and its last known
-        addresses. The members are in order of departure.
+        """Maps each departed member to a deadline and its last known addresses, in order of departure.
+
+        The member can be notified of its removal until the deadline.
         """
 
     def update(
