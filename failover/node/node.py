@@ -33,23 +33,25 @@ if TYPE_CHECKING:
 
 CLOSE_S = 1.5
 CLOSE_ROUND_TRIPS = 8
-"""While closing, a member waits up to `CLOSE_S` seconds plus this many round trips to hand over the host role and
-to be demoted from voter to learner.
+"""The number of network round trips that are added to the `CLOSE_S` timeout.
+
+The total is how long a closing member waits to hand over the host role and to stop being a voter.
 """
 CLOSE_MAX_S = 6.0
 VOTE_TAKEN_S = 0.5
-"""How long a closing member waits for a confirmation that the host may never send, in seconds.
+"""How long a closing member waits for the host to confirm that its vote is not needed, in seconds.
 
-The wait is extended by `CLOSE_ROUND_TRIPS` round trips. A closing member normally waits until the host confirms
-that its vote is not needed. That confirmation can fail to arrive in two cases:
+The wait is extended by `CLOSE_ROUND_TRIPS` round trips. This timeout applies only in the two cases where the host
+might never send the confirmation:
 
-- `voters_kept` is above 1, and the host keeps this member as a voter.
-- This member is a learner, and the host runs an older library version that does not confirm to learners.
+- `Timing.voters_kept`, the minimum number of voters, is above 1. The host might then keep this member as a voter.
+- This member is a learner. A host with an older library version sends no confirmation to learners.
 """
 RETRY_S = 0.02
 SLEEP_EXPECTED_S = 30.0
-"""If the system announces sleep but reports no wake-up within this many seconds of running time, the member
-assumes that the sleep was cancelled.
+"""How long a member waits for a wake-up notification after the system announces sleep, in seconds.
+
+Time spent asleep does not count. If no notification arrives, the member assumes that the sleep was cancelled.
 """
 FIRST_STATE_S = 30.0
 """A joiner gives up if its download of the replicated state makes no progress for this many seconds."""
@@ -58,10 +60,10 @@ FIRST_STATE_POLL_S = 1.0
 
 @ki_protected
 async def _warm_up() -> None:
-    """Import modules and compile message codecs in the background, so that a failover never waits for them.
+    """Import a module and compile the message codecs ahead of time, so that they never delay a failover.
 
-    This work is deferred until after startup, to keep startup fast. The import takes a few milliseconds, and
-    compiling each message class takes about one millisecond. Other tasks can run before each class is compiled.
+    This work runs in the background after startup, to keep startup fast. The import takes a few milliseconds, and
+    compiling each message class takes about one millisecond. The function yields to other tasks between classes.
     """
     importlib.import_module("failover.node.status")
     for codec in (WIRE, RECORDS, ACTIONS, REQUESTED_ACTIONS):
@@ -132,8 +134,8 @@ class Node:
     def _start_heartbeat_thread(self) -> HeartbeatThread | None:
         """Start and return the thread that sends heartbeats while the application blocks the main loop.
 
-        Returns None if no thread is started. A witness needs no such thread, because it is never the host. A
-        custom transport or clock rules the thread out, because either might not be thread-safe.
+        Returns None if no thread is started. A witness needs no such thread, because it is never the host. The
+        thread is also not used with a custom transport or a custom clock, which might not be thread-safe.
         """
         loop, transport, settings = self.parts.loop, self.parts.transport.real, self.parts.context.settings
         is_own = loop.clock is not system_clock or settings.net.faults.is_on
@@ -218,13 +220,17 @@ class Node:
     # --- sleep ---
 
     async def before_sleep(self) -> None:
-        """Hand over the host role and stop being a voter until `after_wake`, as if this member were closing."""
+        """Prepare for system sleep: hand over the host role, and stop being a voter.
+
+        A closing member takes the same steps. `after_wake` makes this member eligible to vote and host again.
+        """
         self.after_wake()
         self._count_leaving(1)
         self._asleep = trio.CancelScope(relative_deadline=SLEEP_EXPECTED_S)
         self._nursery.start_soon(self._remain_leaving, self._asleep)
-        # The network may go down within a millisecond, so there is no time to wait for a successor to catch up. If
-        # the other members can elect a host without this member, resign now so that they can start the election.
+        # The network can go down within a millisecond, so there is no time for an orderly leadership transfer.
+        # Resign as host now, so that an election starts at once. The call does nothing if the other members cannot
+        # elect a host without this member's vote.
         self.parts.engine.with_core(Core.resign_if_replaceable)
         self.parts.loop.flush()
         await self._give_up_role_and_vote()
@@ -241,7 +247,10 @@ class Node:
     # --- shutdown ---
 
     async def leave(self) -> None:
-        """Remove this member from the cluster, and wait until the remaining members no longer need its vote."""
+        """Remove this member from the cluster, and wait until the removal is complete.
+
+        The removal is complete when the remaining members no longer need this member's vote.
+        """
         parts, lifecycle = self.parts, self.parts.lifecycle
         deadline = trio.current_time() + parts.context.settings.request_timeout_s
         self._count_leaving(1)  # stop being a voter first, so that this member is not chosen as the next host
@@ -269,8 +278,8 @@ class Node:
     async def _close(self) -> None:
         """Hand over the host role if this member has it, stop being a voter, and shut down.
 
-        This method cannot be cancelled. The member remains in the cluster as a learner, so the others do not need
-        it for a majority, and it can become a voter again when it returns.
+        This method cannot be cancelled. The member remains in the cluster as a learner, so it no longer counts
+        toward the quorum. It can become a voter again when it restarts.
         """
         parts = self.parts
         parts.own_short_code.close()
@@ -287,8 +296,8 @@ class Node:
     async def _give_up_role_and_vote(self) -> None:
         """Hand over the host role if this member has it, and wait until this member is no longer a voter.
 
-        This member also waits until the host can no longer promote it to voter. If either wait times out, the
-        method returns anyway.
+        The wait continues until the host is certain not to promote this member back to voter. On a timeout, the
+        method returns without raising.
         """
         lifecycle, loop = self.parts.lifecycle, self.parts.loop
         began = trio.current_time()

@@ -22,9 +22,10 @@ log = logging.getLogger("failover")
 
 DIGESTS_KEPT = 8
 EARLY_INDEXES = frozenset((16, 64))
-"""The log indexes at which members compare their state hashes in addition to the periodic checks.
+"""The log indexes at which members make an extra comparison of their state hashes.
 
-These early checks quickly expose a state machine that is nondeterministic from its first commands on.
+If a state machine is nondeterministic from the start, these early checks expose the problem without waiting for a
+periodic check.
 """
 
 
@@ -67,7 +68,8 @@ class DivergenceCheck:
     def compare(self, sender: MemberId, report: DigestReport) -> None:
         """Compare a peer's state digest with this member's digest for the same log index.
 
-        If this member has not applied that index yet, the host's report is kept for later.
+        If this member has not applied that index yet and the peer might be the host, the peer's digest is kept and
+        compared later.
         """
         index, loop = LogIndex(report.index), self._context.loop
         ours = self._digests.get(index)
@@ -89,13 +91,13 @@ class DivergenceCheck:
             loop.send(sender, DigestReport(report.index, ours))
 
     def clear(self) -> None:
-        """Forget all recorded state hashes. Call this when this member forks the cluster's history."""
+        """Forget all recorded state hashes. Call this when this member starts a new branch of the history."""
         self._reported.clear()
         self._digests.clear()
 
 
 def _keep(table: dict[LogIndex, _T], index: LogIndex, value: _T) -> None:
-    """Add an item to the table, and keep only the `DIGESTS_KEPT` highest indexes."""
+    """Add an item to the table. If the table then exceeds `DIGESTS_KEPT` items, drop the lowest index."""
     table[index] = value
     if len(table) > DIGESTS_KEPT:
         del table[min(table)]

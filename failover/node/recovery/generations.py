@@ -1,34 +1,36 @@
 """Implements forced recovery after quorum loss, and resolves the forked histories that result.
 
 Raft cannot make progress without a quorum. `Member.continue_alone` overrides that rule by making one member the
-only voter. The missing members may have committed entries that this member lacks, and may even still be running.
-The cluster's history therefore forks. Each branch is called a generation, and is identified by a random id:
+only voter. The missing members might have committed entries that this member lacks, and might even still be
+running. The cluster's history therefore forks. Each branch is called a generation, and is identified by a random
+id:
 
     generation A   1 - 2 - 3 - 4 - 5        the members that were left behind
                            |
     generation B           +-- 4' - 5'      the member that continued alone
 
-Raft's guarantees hold only within a generation, so Raft messages must never cross between generations. To ensure
-that, `begin` does three things atomically, under the engine's lock. It appends the new membership, discards the
+Raft's guarantees hold only within a generation, so Raft messages must never cross between generations. `begin`
+therefore starts a generation atomically, under the engine's lock. It appends the new membership, discards the
 queued messages, and switches the network layer to the new id. `begin` also reports which data is known to be lost.
-It refuses to lose committed entries unless `accept_loss` is set.
+If committed entries would be lost, `begin` raises an error unless `accept_loss` is set.
 
-Members of different generations can still connect, but they exchange only join messages and lineages. A lineage
-lists a generation's ancestors, with the log index of each fork and the last Raft terms before that fork. Members
-of a new generation keep contacting the members that were left behind. Both sides use the lineages to compute how
-far their logs match, and emit `GenerationMet`.
+Members of different generations can still connect, but they exchange only join messages and `Lineage` messages. A
+`Lineage` lists a generation's ancestors. For each fork, it gives the log index and the last Raft terms before the
+fork. Members of a new generation keep contacting the members that were left behind. When two such members meet,
+each uses the other's `Lineage` to compute how far their logs match, and emits `GenerationMet`.
 
-Generations are never merged. Instead, a member abandons its own generation and rejoins the cluster in the other
-one. It stores a plan for the move and stops with `Superseded`. On its next start, it saves the commands that the
-other generation lacks to a file, and joins with an empty log (`node.bootstrap.rejoin`).
+Generations are never merged. Instead, a member abandons its own generation and moves to the other one. The member
+stores a plan for the move, and stops with `Superseded`. On its next start, it writes a file with the commands that
+the other generation lacks. It then joins that generation with an empty log (`node.bootstrap.rejoin`).
 
 The application requests such a move with `Member.rejoin`. A member moves automatically only if all of the
 following hold:
 
 - `Settings.rejoins` is on.
-- The other generation descends from this member's generation, and has a host.
+- The other generation descends from this member's generation.
+- The other generation has a host.
 - This member has lost its quorum.
-- This member knows of no commit and no new leader since the fork.
+- This member has seen neither a commit nor a new leader since the fork.
 
 A member must never return to a generation that it has left. That generation still relies on the member's votes and
 log entries, but the member has discarded them.
@@ -82,9 +84,9 @@ class Loss:
     were committed.
     """
     accepted: LogIndex
-    """The highest log index that a host has reported to this member as committed, but at least `held`.
+    """The highest log index that a host has reported to this member as committed, or `held` if that is higher.
 
-    If this value exceeds `held`, the entries in between are lost.
+    `held` is the last index in this member's log. Any entries after `held` and up to this index are lost.
     """
     own_requests: int
     """The number of this member's own requests that a host confirmed as applied, but whose entries are missing
@@ -113,7 +115,7 @@ class _PeerGeneration:
     shared: Ancestor
     """The newest generation (branch of the history) that this member and the peer have in common.
 
-    Its `index` is the highest log index up to which their two logs can be identical.
+    `shared.index` is the point where the two histories fork. The two logs can match at most up to that index.
     """
 
 
@@ -152,7 +154,7 @@ class Generations:
     # --- forced recovery ---
 
     def loss(self) -> Loss:
-        """Return the entries and members that would be lost if this member continued alone by calling `begin`."""
+        """Return the entries and members that this member would give up if it continued alone now."""
         return self._engine.with_core(self._loss)
 
     def _loss(self, core: Core, now: float) -> Loss:
@@ -217,7 +219,8 @@ class Generations:
         """
         while True:
             await trio.sleep(ANNOUNCE_INTERVAL_S)
-            # Do not announce a newly started generation until its first log entry is durable.
+            # Send nothing while this member is switching to another branch of the history (generation). If this
+            # member started the new branch, the branch's first log entry must be durable before peers learn of it.
             if not self._is_leaving and self._begun is None:
                 self._loop.with_peers(self._announce)
 
@@ -242,16 +245,17 @@ class Generations:
     def on_lineage(self, sender: MemberId, lineage: Lineage) -> None:
         """Handle a `Lineage` message, in which a peer describes its branch of the cluster's history.
 
-        Emits `GenerationMet` if the peer is on a different branch. If this member can move to that branch without
-        losing any data, it moves automatically.
+        Emits `GenerationMet` if the peer is on a different branch. This member may then move to the peer's branch
+        automatically, but only if no data would be lost. The module docstring lists the conditions.
         """
         own = self._engine.generation
         if not lineage.line or lineage.line[0].generation == own:
             return
         shared = common_ancestor(self._lineage(), lineage.line)
         if shared is None or self._is_leaving:
-            # The two histories have no common ancestor, so this member could join the peer only with a new storage
-            # file and a ticket.
+            # Ignore the peer. Either this member is already moving to another branch of the history, or the two
+            # histories have no common ancestor. In the second case, joining the peer's cluster would require a new
+            # storage file and a ticket.
             return
         met = _PeerGeneration(lineage.line[0].generation, lineage.has_host, shared)
         before = self._peer_generations.get(sender)
@@ -261,8 +265,8 @@ class Generations:
         came_from_ours = any(each.generation == own for each in lineage.line)
         view, core = self._engine.view, self._engine.with_core(Core.status)
         is_alone = view.leader is None and view.quorum_loss is not None
-        # A new leader or a commit since the fork means that this member's branch has history of its own. Rejoining
-        # would discard that history, and only the application may make that decision.
+        # Check whether this member's branch has had a new leader or a commit since the fork. If so, moving to the
+        # peer's branch would discard data, so the move must not happen automatically.
         had_no_other = core.last_term <= shared.terms[0].term if shared.terms else False
         is_behind = had_no_other and core.commit_index <= shared.index
         if self._context.settings.rejoins and came_from_ours and met.has_host and is_alone and is_behind:
@@ -301,9 +305,9 @@ class Generations:
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
 
     def _own_ancestor(self) -> Ancestor:
-        """Describe this member's current branch of the cluster's history as an `Ancestor`.
+        """Return the `Ancestor` record that a new branch of the cluster's history would store.
 
-        The result is what a new branch would record if it forked at the last entry of the local log.
+        The record describes the current branch, with the fork at the last entry of the local log.
         """
         ends = self._engine.with_core(lambda core, _: core.log.last_terms(TERMS_MAX))
         return Ancestor(self._engine.generation, ends[0][0], tuple(TermEnd(term, index) for index, term in ends))
@@ -331,8 +335,9 @@ def _key(caller: Caller) -> tuple[MemberId, int, int]:
 def common_ancestor(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor | None:
     """Return the newest generation (branch of the history) that is in both lists, or None if there is none.
 
-    `mine` lists this member's ancestors, and `theirs` lists a peer's. The result's `index` is the highest log
-    index up to which the two members' logs can be identical. The result's `terms` are copied from `theirs`.
+    `mine` lists this member's ancestors, and `theirs` lists a peer's ancestors. In the result, `index` is the
+    point where the two histories fork, so the two logs can match at most up to that index. `terms` is copied from
+    the peer's list.
     """
     own = {each.generation: each for each in mine}
     for each in theirs:

@@ -50,13 +50,15 @@ milliseconds.
 """
 SERIALIZE_SLICE_S = 0.001
 SERIALIZE_SLICE_CHUNKS = 32
-"""Snapshot serialization yields to the main loop after this many chunks, or after `SERIALIZE_SLICE_S` seconds if
-that comes first. Yielding after every small chunk would be too costly. The time limit alone is not enough, because
-no virtual time passes during serialization in a simulation.
+"""The maximum number of snapshot chunks that are serialized before the main loop gets to run.
+
+The main loop also gets to run after `SERIALIZE_SLICE_S` seconds. That time limit alone is not enough, because a
+simulation's clock does not advance during serialization. Yielding after every small chunk would be too costly.
 """
 COPY_BATCH_SIZE = 1024 * 1024
-"""The number of bytes that one job on the disk thread copies when a snapshot is prepared for sending. It can
-exceed `CHUNK_SIZE` because the copy needs no fsync.
+"""The number of bytes that one disk job copies when it prepares a snapshot for sending.
+
+The copy is temporary and needs no fsync, so these jobs can be larger than the jobs that store a snapshot.
 """
 RESTORE_BATCH_SIZE = 64 * 1024
 """The number of snapshot bytes that are restored per main loop iteration. Restoring this much takes a Python state
@@ -235,7 +237,7 @@ class _Copy:
 
 @ki_protected
 class Snapshots:
-    """Takes, sends and installs one member's snapshots when the Raft core asks for it."""
+    """Takes, sends and installs this member's snapshots at the Raft core's request."""
 
     def __init__(self, context: NodeContext) -> None:
         self._loop = context.loop
@@ -248,8 +250,10 @@ class Snapshots:
         unfinished snapshot when another one begins.
         """
         self._received_count = 0
-        """The number of snapshots received from a leader. If it increases while one of this member's own snapshots
-        is being stored, that snapshot is aborted.
+        """The number of snapshots received from a leader.
+
+        A received snapshot supersedes a snapshot that this member is taking itself. The task that stores the local
+        snapshot therefore aborts if this count changes.
         """
         self.watch = ChunkTimer(self._loop.clock)
         self._copying = trio.Lock()
@@ -333,8 +337,9 @@ class Snapshots:
             copy_more = partial(_copy_some, chunks, file, digest)
             while (size := await self._on_disk(copy_more)) == COPY_BATCH_SIZE:
                 pass
-            # Check that the stored snapshot still matches `meta`. If a newer snapshot replaced it just before the
-            # first read, the newer snapshot was copied without any error.
+            # Check that the copy is the snapshot that `meta` describes. A newer snapshot might have been stored
+            # after `meta` was read but before the copying began. In that case the newer snapshot was copied, and
+            # no error occurred.
             if size is not None and await self._on_disk(self._storage.snapshot_meta) == meta:
                 self._copy = _Copy(meta, FileSource(file, file.tell(), digest.digest()))
                 self._nursery.start_soon(self._forget, self._copy)
@@ -389,10 +394,10 @@ class Snapshots:
         self._loop.command(Core.on_snapshot_installed)
 
     def keep(self, meta: SnapshotMeta, received: object) -> None:
-        """Store a snapshot that the leader sent to a witness (a tie-breaking voter).
+        """Store a snapshot from the leader. Only a witness (a tie-breaking voter) uses this method.
 
-        Unlike `install`, this method does not restore the state machine, and keeps the log entries that follow the
-        snapshot.
+        Unlike `install`, this method does not restore the state machine. It also keeps the log entries that follow
+        the snapshot.
         """
         self._received_count += 1
         self._nursery.start_soon(self._keep, meta, cast(IO[bytes], received))
@@ -413,10 +418,10 @@ class Snapshots:
         should_abort: Callable[[], bool] = lambda: False,
         before_commit: Callable[[], None] = lambda: None,
     ) -> bool:
-        """Store a snapshot one step at a time, and return False if it was aborted in favor of a newer snapshot.
+        """Store a snapshot one step at a time. Return False if it was aborted in favor of a newer snapshot.
 
-        A None in `steps` lets the main loop run. If `before_commit` raises, the exception propagates and the
-        previously stored snapshot is kept.
+        Each item in `steps` is either a write job or None. For None, this method yields to the main loop. If
+        `before_commit` raises, the exception propagates and the previously stored snapshot is kept.
         """
         async with self._storing:
             writer = await self._on_disk(self._storage.snapshot_writer)
@@ -487,11 +492,10 @@ def _add_from(file: IO[bytes], offset: int, writer: SnapshotWriter) -> None:
 
 
 def _copy_some(chunks: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) -> int | None:
-    """Copy and hash the next batch of the stored snapshot.
+    """Copy and hash the next batch of the stored snapshot, and return the number of bytes copied.
 
-    Returns:
-        The number of bytes copied: `COPY_BATCH_SIZE` if more data may follow, or a smaller number at the end.
-            Returns None if a newer snapshot has replaced the stored one, or if the copy cannot be written.
+    The result is capped at `COPY_BATCH_SIZE`. A smaller result means that the copy is complete. Returns None if a
+    newer snapshot has replaced the stored one, or if the copy cannot be written.
     """
     copied = 0
     try:

@@ -1,7 +1,8 @@
 """Sends this member's requests to the current host, and ensures that each is applied at most once.
 
-A request is retransmitted with the same request number until the host answers it, or until this member applies the
-request's log entry and so computes the reply itself. The host may change any number of times meanwhile.
+A request keeps its request number across retransmissions and host migrations. It is retransmitted until this
+member has the reply. The reply either comes from the host, or is computed locally when this member applies the
+request's log entry.
 """
 
 from __future__ import annotations
@@ -101,8 +102,9 @@ class RequestClient:
         pending: _Pending | None = None
         with trio.move_on_after(timeout_s):
             async with self._slots:
-                # Stay within WINDOW request numbers of this member's oldest unanswered request. The host cannot
-                # detect duplicates over a wider range, so wait for old requests to finish if necessary.
+                # The host can detect duplicates only within a range of WINDOW consecutive request numbers. That
+                # range starts at this member's oldest unanswered request. Wait until the next request number falls
+                # inside the range.
                 while self._next_number >= self._answered_below() + WINDOW:
                     await self._request_ended.wait()
                 if self._closed:
@@ -113,8 +115,9 @@ class RequestClient:
         # The request may have completed just as the timeout expired.
         if pending is not None and pending.done.is_set():
             return pending.outcome()
-        # A system action, such as a membership change, always raises `OutcomeUnknown`, even if it was never sent.
-        # Such actions are safe to repeat, so the caller does not need to know the difference.
+        # Raise `OutcomeUnknown` if the request was sent. A system action, such as a membership change, gets this
+        # error even if it was never sent. System actions are safe to repeat, so their callers handle both cases
+        # alike.
         if is_system or (pending is not None and pending.asked_term):
             raise OutcomeUnknown(
                 f"no response within {timeout_s:g} s; the request may have been applied, so check the state"
@@ -201,7 +204,8 @@ class RequestClient:
     def unseen(self, is_new: Callable[[Caller], bool]) -> int:
         """Count this member's requests that a host reported as applied, but that this member's log lacks.
 
-        `is_new` is a callback that returns True if a request is in neither this member's state nor its log.
+        The `is_new` callback identifies such requests. It returns True if this member has neither applied the
+        request nor stored it in the log.
         """
         return sum(is_new(Caller(self._me, self._session, number, 0)) for number in self._confirmed)
 

@@ -1,9 +1,10 @@
 """Holds the state of one period as host: the lease, the members' requests, and the proposed commands.
 
-Each request is applied at most once and gets one answer. The replicated state records which requests were applied,
-and the host checks that record before it passes a request to the server function. Requests that are pending,
-refused or abandoned by their sender are known only to the current host. After a host migration, members send their
-unanswered requests to the new host.
+Each request is applied at most once and gets one answer. The replicated state records which requests were applied.
+The host checks that record before it passes a request to the server function.
+
+Nothing else about a request is replicated. Only the current host knows whether a request is pending, was refused,
+or was abandoned by its sender. After a host migration, members send their unanswered requests to the new host.
 """
 
 from __future__ import annotations
@@ -154,8 +155,9 @@ class HostSession:
         self._pending: dict[PendingId, IdempotencyKey | None] = {}
         self._pending_keys: set[tuple[MemberId, bytes]] = set()
         self._oldest_awaited: dict[MemberId, tuple[int, int]] = {}
-        """For each member, its current session number and the lowest request number for which it still awaits a
-        reply.
+        """The oldest request that each member is still waiting on, as (session number, request number).
+
+        A member's session number increases every time the member starts.
         """
         self._refused: dict[MemberId, dict[int, tuple[str, bytes | None]]] = {}
         """The refusal reason and idempotency key of each refused request, by sender and request number. An item is
@@ -245,8 +247,8 @@ class HostSession:
         directly or dropped.
         """
         assert self._replica.cluster_info is not None
-        # Drop requests from removed members. Their deduplication records have been deleted, so a retransmitted
-        # request would be applied a second time.
+        # Drop requests from removed members. The cluster no longer records which of their requests were applied,
+        # so a retransmitted request would be applied a second time.
         if sender not in self._replica.cluster_info.members or not self._is_awaited(sender, ask):
             return None
         caller = Caller(sender, ask.session, ask.number, ask.answered_below)
@@ -275,9 +277,9 @@ class HostSession:
     def _is_awaited(self, sender: MemberId, ask: Ask | KeyedAsk) -> bool:
         """Return whether the sender is still waiting for a reply to this request.
 
-        A request that is no longer awaited must be ignored, because it may be a late duplicate of a refused
-        request. The host forgets a refusal once the sender has received it, and could otherwise apply the
-        duplicate.
+        If the sender is not waiting, the host must ignore the request. It might be a late duplicate of a request
+        that the host refused. The host forgets a refusal once the sender has acknowledged it, so the duplicate
+        would look new and could be applied.
         """
         oldest = self._oldest_awaited.get(sender, (0, 0))
         if (ask.session, ask.number) < oldest:
@@ -292,8 +294,9 @@ class HostSession:
     def _decision(self, caller: Caller, idempotency_key: IdempotencyKey | None) -> tuple[Verdict, bytes] | None:
         """Return the answer to a request if the host can give it without asking the server function.
 
-        The host can do so if the request was already applied or refused, or if it is too old to be checked for
-        duplicates. Returns None for a new request.
+        This is possible if the request was already applied or refused. It is also possible if the request is too
+        old to be checked for duplicates, in which case the answer is that the outcome is unknown. Returns None for
+        a new request.
         """
         requests, keys = self._replica.client_sessions, self._replica.idempotency_table
         if (reply := requests.reply(caller)) is not None:
@@ -313,8 +316,11 @@ class HostSession:
     def _refusal(self, caller: Caller, idempotency_key: IdempotencyKey | None) -> str | None:
         """Return the reason for refusing this request, or None if there is none.
 
-        A request is refused if it has been refused before, or if a later request with the same idempotency key was
-        refused. A request with a key is also refused while the cluster does not support idempotency keys.
+        A request is refused in any of these cases:
+
+        - The host has already refused this request.
+        - The host has already refused a newer request with the same idempotency key.
+        - The request has an idempotency key, but the cluster does not support such keys yet.
         """
         refused = self._refused.get(caller.member, {})
         if caller.number in refused:
@@ -330,11 +336,11 @@ class HostSession:
         return next(later, None)
 
     def _make_room(self) -> bool:
-        """Return whether there is room for another pending request.
+        """Try to make room for another pending request, and return whether there is room.
 
-        If the limit has been reached, this method first drops the requests whose senders have stopped waiting. A
-        request with an idempotency key is never dropped. Its sender may send it again later, and must then get the
-        outcome of the original request.
+        If `PENDING_MAX` requests are pending, this method drops the requests whose senders have stopped waiting.
+        It never drops a request that has an idempotency key. The sender might retry with the same key later, and
+        must then get the outcome of the original request.
         """
         if len(self._pending) >= PENDING_MAX:
             self._pending = {

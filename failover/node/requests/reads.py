@@ -1,4 +1,7 @@
-"""Linearizable reads: asks the leader for its commit index, then waits to apply the log that far."""
+"""Implements linearizable reads.
+
+A member asks the leader for the current commit index. It then waits until it has applied the log up to that index.
+"""
 
 from __future__ import annotations
 

@@ -1,16 +1,16 @@
-"""Sends and receives unreliable messages: data that needs no commit, such as positions at 60 Hz.
+"""Sends and receives unreliable messages, which bypass the log. A typical use is 60 Hz position updates.
 
 Every message carries its sender's epoch. An epoch identifies one member's period as host. Each member derives its
 current epoch from the newest Raft term in which it has seen a leader, so the epoch never decreases.
 
 A message is delivered only if the sender and the receiver are in the same epoch. Queued messages are discarded
-when the epoch changes. Once a member knows of a new host, no message from the old epoch reaches its application,
-however long the message was delayed.
+when the epoch changes. Once a member knows of a new host, its application therefore receives no more messages from
+the old epoch, even if they were delayed in the network.
 
 Messages from the server function are marked as coming from the host. A receiver accepts such a message only from
-the leader of its current epoch.
+the leader of the receiver's current epoch.
 
-A message can be lost in the network. A member also drops, and counts, a message in these cases:
+A message can be lost in the network. In addition, a member drops a message and counts the drop in these cases:
 
 - The message exceeds the rate limit (`net/peer/unreliable_rate.py`).
 - The message belongs to a different epoch.

@@ -1,4 +1,4 @@
-"""Writes to the storage from a separate thread, so that a slow disk never delays a heartbeat.
+"""Performs storage writes in a separate thread, so that a slow disk never delays a heartbeat.
 
 The thread handles jobs in the order of submission, and combines all waiting writes into one transaction. In-memory
 storage needs no thread and is written synchronously.
@@ -43,7 +43,10 @@ class Writer(Protocol):
         """Submit a write. The `stored` callback is called once it is durable, possibly before this returns."""
 
     def run(self, job: Job, done: Done) -> None:
-        """Submit a job that uses the storage. Its result goes to `done`, and an error to the `failed` callback."""
+        """Submit a job that uses the storage.
+
+        `done` is called with the job's result. If the job fails, the writer calls its `failed` callback instead.
+        """
 
     async def close(self) -> None:
         """Finish the submitted work, then stop. This must not be cancelled."""

@@ -1,13 +1,14 @@
 """Defines `Engine`, the only owner of a member's Raft core and network layer.
 
-The engine's methods all take one private lock, and nothing that could take long or call the application runs under
-that lock. One `step` reads the socket, runs the timers, feeds the Raft core, sends messages and starts disk
-writes. Any other resulting work, such as applying entries, is queued in `calls` for the main loop to run
-afterward.
+One private lock protects the engine. Slow operations and application code never run under that lock. Each call to
+`step` reads the socket, runs the timers, feeds the Raft core, sends messages and starts disk writes. All remaining
+work, such as applying entries, is put in the `calls` queue for the main loop to run afterward.
 
-Normally the main loop steps the engine. While the application blocks the main loop's thread, the heartbeat thread
-steps the engine instead, and the queued calls wait. Other code reads the immutable `view` of the Raft status, or
-passes a function to `with_core` or `with_peers`.
+Normally the main loop calls `step`. While the application blocks the main loop's thread, the heartbeat thread runs
+the steps instead, and the work in `calls` waits.
+
+Code outside the engine reads the Raft status from `view`, which is an immutable object. To use the Raft core or
+the network layer directly, pass a function to `with_core` or `with_peers`.
 """
 
 from __future__ import annotations
@@ -40,8 +41,10 @@ RECEIVE_BATCH_SIZE = 64
 """The maximum number of datagrams that one engine step reads, so that a flood cannot delay the timers."""
 HANDSHAKES_MAX = 256
 HANDSHAKES_S = 0.003
-"""The time that one engine step may spend on incoming handshakes, in seconds. Handshakes are expensive, so they
-are queued and handled after the heartbeats. A handshake is dropped if the queue is full.
+"""The time that one engine step may spend on incoming handshakes, in seconds.
+
+Handshakes are expensive, so a step sends its heartbeats first. Handshakes wait in a queue until then, and are
+dropped if the queue is full.
 """
 TERMS_AHEAD_MAX = 2**32
 """A message is dropped if its Raft term exceeds this member's term by more than this value. No real member misses
@@ -67,7 +70,8 @@ class Listener(Protocol):
     def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
         """Handle a change of this member's Raft role, term, leader or membership.
 
-        `previous_contact` is the value that `Core.leader_contact` had before the change.
+        `previous_contact` holds two values from before the change: the time of the last contact with a leader, and
+        the election timeout.
         """
 
     def on_effects(self, effects: Effects, received_snapshot: object) -> None:
@@ -80,7 +84,10 @@ class Listener(Protocol):
         """Handle a message from a joiner, or from a member on another branch of the cluster's history."""
 
     def after_iteration(self) -> None:
-        """Continue any work that was waiting for the Raft core. Called after each batch of queued calls."""
+        """Resume any work that was waiting for the Raft core.
+
+        The main loop calls this method after it has run a batch of the engine's queued calls.
+        """
 
 
 class Engine:
@@ -93,8 +100,8 @@ class Engine:
         self.listener: Listener
         """The receiver of the engine's output.
 
-        `writer` and `listener` both need a reference to the engine, so they cannot be constructor arguments. Set
-        both before the first call to `step`.
+        The listener and the disk writer both need a reference to the engine, so they are created after it. Assign
+        `listener` and `writer` before the first call to `step`.
         """
         self.calls: deque[Callable[[], None]] = deque()
         """The queue of calls for the main loop to run. Other threads may append to it, but only the main loop
@@ -183,12 +190,15 @@ class Engine:
             return entry.index, entry.index == self._core.commit_index + 1
 
     def on_applied(self, index: LogIndex) -> bool:
-        """Report applied entries to the Raft core, and return whether the core has new output as a result."""
+        """Notify the Raft core that the log is applied up to `index`. Return whether the core has new output."""
         with self._lock:
             return self._core.on_applied(index, self._clock())
 
     def on_stored(self, number: int) -> bool:
-        """Record that the writes up to `number` are durable, and return whether the main loop has work to do."""
+        """Record that all writes up to sequence number `number` are durable.
+
+        Returns whether the main loop has work to do as a result.
+        """
         with self._lock:
             # A synchronous writer calls this method while `_write` is still running. In that case only record the
             # number, because `_write` releases the waiting messages itself.
@@ -235,11 +245,13 @@ class Engine:
             self._step(now)
 
     def step_if_blocked(self, blocked_s: float, blocked_max_s: float) -> bool:
-        """Step the engine from the heartbeat thread if the main loop is blocked, and return whether it stepped.
+        """Run one engine step in place of the blocked main loop. The heartbeat thread calls this method.
 
-        A step is taken only if there is work to do and the main loop has not stepped for `blocked_s` seconds. No
-        more steps are taken once the main loop has been blocked for `blocked_max_s` seconds, so that the other
-        members replace a host whose application hangs.
+        The step runs only if there is work to do and the main loop has been blocked for at least `blocked_s`
+        seconds. After `blocked_max_s` seconds, the application is assumed to be hung, and no more steps run. The
+        heartbeats then stop, so the other members can replace this member as host.
+
+        Returns whether a step ran.
         """
         if self._clock() - self._stepped_at < blocked_s:
             return False
