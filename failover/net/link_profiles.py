@@ -1,9 +1,10 @@
 """Named profiles that model the delay, loss and stalls of one computer's network link.
 
-Both `FaultSettings` and the simulator use these profiles. This module only defines their parameters, and
-`diagnostics.faulty_link.AccessLink` applies them to datagrams.
+Both `FaultSettings` and the simulator use these profiles. This module only defines the parameters.
+`diagnostics.faulty_link.AccessLink` is the class that delays and drops the datagrams.
 
-docs/how-to/test-your-failover.md cites the sources of the values, and marks the values that we chose ourselves.
+Some parameter values come from published sources, and the rest are our own choices. See
+docs/how-to/test-your-failover.md for the origin of each value.
 """
 
 from __future__ import annotations
@@ -15,12 +16,13 @@ from failover.errors import BadSettings
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Episodes:
-    """When a recurring disturbance happens, and how long it lasts."""
+    """The schedule of a recurring disturbance on a network link, such as a stall or congestion."""
 
     every_s: float
     """The time between disturbances, in seconds.
 
-    It is a fixed period if `is_periodic` is true, and otherwise the mean of an exponentially distributed pause.
+    If `is_periodic` is true, disturbances recur at this interval. Otherwise, the intervals are random and
+    exponentially distributed, and this value is their mean.
     """
     length_s: tuple[float, float]
     """The range from which the duration of each disturbance is drawn uniformly, in seconds."""
@@ -35,9 +37,10 @@ class Episodes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkProfile:
-    """The link between one computer and the rest of the network.
+    """The delay, loss and stalls of the link between one computer and the rest of the network.
 
-    A datagram crosses two links, its sender's and its receiver's, so a round trip takes four times `delay_s`.
+    A datagram crosses two links: the sender's and the receiver's. If both computers use this profile, a round trip
+    therefore takes four times `delay_s`.
     """
 
     delay_s: tuple[float, float] = (0.0, 0.0)
@@ -45,9 +48,9 @@ class LinkProfile:
     loss: float = 0.0
     """The probability that a datagram is lost on this link."""
     stalls: tuple[Episodes, ...] = ()
-    """When the link stalls.
+    """The schedules on which the link stalls.
 
-    It holds the datagrams of both directions during a stall, and then releases them in order.
+    During a stall, the link holds back all datagrams in both directions. Afterward, it delivers them in order.
     """
     congestion: tuple[Episodes, ...] = ()
     """The periods of congestion, during which each datagram is delayed by an extra `queue_delay_s`."""
@@ -66,7 +69,8 @@ PROFILES = {
         delay_s=_WIFI_DELAY_S,
         loss=_WIFI_LOSS,
         stalls=(
-            Episodes(every_s=0.5, length_s=(0.08, 0.09), is_periodic=True),  # Apple's peer-to-peer Wi-Fi (AirDrop)
+            # Stalls caused by Apple's peer-to-peer Wi-Fi, which AirDrop uses.
+            Episodes(every_s=0.5, length_s=(0.08, 0.09), is_periodic=True),
             Episodes(every_s=30, length_s=(0.2, 0.25), is_periodic=True),
         ),
     ),

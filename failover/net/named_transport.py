@@ -39,9 +39,13 @@ The IP address has room for only 15 bytes of a name, so the port carries the rem
 
 
 def address_of(name: bytes) -> Address:
-    """Encode a player's name as an IPv6 address and port. The result is the same on every computer."""
-    # Rate limits treat all addresses in one IPv6 /64 prefix as a single source. Numeric names often differ only in
-    # their last bytes, so reverse the name to give each player a different prefix.
+    """Encode a player's name as an IPv6 address and port.
+
+    A given name maps to the same address on every computer.
+    """
+    # The rate limiters treat all addresses in one IPv6 /64 prefix as a single source, so each player needs a
+    # different prefix. Numeric names often differ only in their last bytes. Reversing the name moves those bytes
+    # into the prefix.
     raw = name[:15][::-1].ljust(15, b"\0")
     port = _SHORT + len(name) if len(name) <= 15 else _FULL + name[15]
     return Address(str(ipaddress.ip_address(bytes([_PREFIX]) + raw)), port)
@@ -59,17 +63,21 @@ def name_of(address: Address) -> bytes | None:
 
 
 class NamedTransport:
-    """A `Transport` over a network that identifies players by name. Pass it to `open_member(transport=...)`.
+    """A `Transport` over a network that identifies players by name.
 
-    Call `arrived` for each datagram that the network delivers. The library encrypts and authenticates all traffic,
-    so the network learns only which players communicate and how much, and at worst it can fail to deliver.
+    Pass an instance to `open_member(transport=...)`, and call its `arrived` method for each datagram that the
+    network delivers.
+
+    The library encrypts and authenticates all traffic. The network learns only which players communicate and how
+    much they send. The worst that the network can do is drop datagrams.
 
     Args:
-        name: This player's identifier on the network, 1 to 16 bytes, such as a Steam ID (8) or a UUID (16). It is
-            shared with the other members and included in tickets.
-        send: Called as `send(name, data)` on the member's thread for each datagram of at most 1,200 bytes. It must
-            not block. It may drop, duplicate or reorder datagrams, and should drop rather than queue them when it
-            cannot send. An exception counts as a lost datagram, and the first one is logged.
+        name: This player's identifier on the network, 1 to 16 bytes long. For example, a Steam ID has 8 bytes and
+            a UUID has 16. The name is shared with the other members and included in tickets.
+        send: Called as `send(name, data)` on the member's thread to send one datagram of at most 1,200 bytes. The
+            callback must not block. It may drop, duplicate or reorder datagrams. If it cannot send a datagram, it
+            should drop the datagram rather than queue it. If it raises an exception, the datagram counts as lost.
+            Only the first exception is logged.
         close: Called once, when the member is closed.
 
     Raises:
@@ -85,7 +93,7 @@ class NamedTransport:
         self.counters: Counter[str] = Counter()
         """The number of datagrams that this transport dropped, by reason.
 
-        They also appear in `Member.status().dropped`.
+        These counts also appear in `Member.status().dropped`.
         """
         self._send = send
         self._close = close
@@ -148,8 +156,8 @@ class NamedTransport:
 
     async def wait_readable(self) -> None:
         """Wait until a datagram has arrived. Raises `trio.ClosedResourceError` if the transport is closed."""
-        # Set the token before checking the queue. Otherwise, a datagram that arrives in between would not wake
-        # this task.
+        # `arrived` needs the trio token to wake this task, so store the token before checking the queue. In the
+        # opposite order, a datagram could arrive between the two steps and leave this task asleep.
         self._token = trio.lowlevel.current_trio_token()
         self._arrived = trio.Event()
         try:

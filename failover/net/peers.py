@@ -125,25 +125,25 @@ class Peers:
         self.snapshot_inbox = self._context.snapshot_inbox
         """The fully received snapshots, as (sender, header, result of storing the snapshot)."""
         self.snapshots_done = self._context.snapshots_done
-        """The outgoing snapshot transfers that have ended, as (receiver, whether the transfer succeeded)."""
+        """The results of finished outgoing snapshot transfers, as `(receiver, succeeded)` pairs."""
         self.restarted = self._context.restarted
         """The members that have connected from a new process.
 
         A member is added to this list before any message from its new process is added to `inbox`.
         """
         self.exit_notices: list[bytes] = []
-        """The secrets that arrived in exit notices.
+        """The unverified secrets from the exit notices that this member has received.
 
-        An exit notice is a datagram that claims that a member's process has died, and its secret is the proof. The
-        notices are not verified yet and could be forged. Only the Raft core can check the secrets.
+        An exit notice is a datagram that reports that a member's process has died. It carries a secret as proof. A
+        notice could be forged, and only the Raft core can verify its secret.
         """
 
     @property
     def has_pending_input(self) -> bool:
         """Whether the main loop has any input to collect from this object.
 
-        Input means received messages, received snapshots, exit notices and the results of outgoing snapshot
-        transfers. Entries in `restarted` do not count.
+        Input means received messages, received snapshots, notices that a member's process has died, and the
+        results of outgoing snapshot transfers. The `restarted` list does not count as input.
         """
         return bool(
             self.inbox or self.join_inbox or self.exit_notices or self.snapshot_inbox or self.snapshots_done
@@ -175,15 +175,16 @@ class Peers:
         departed: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
         former: Mapping[MemberId, tuple[Address, ...]] = MappingProxyType({}),
     ) -> None:
-        """Set the peers that may connect, and disconnect all others.
+        """Set the peers that are allowed to connect, and disconnect all other peers.
 
         Each argument maps a peer's ID to its known addresses.
 
         Args:
             members: The current members.
-            departed: Members that have been removed. They may still send messages and get replies, but may send
-                nothing else.
-            former: Members that were left out of a forced recovery. They may send only JOIN frames.
+            departed: Members that have been removed. They can still exchange ordinary messages with this member,
+                but their other frames are dropped.
+            former: Members that were excluded when the cluster was forcibly recovered after losing its quorum.
+                Only their JOIN frames are accepted, so that they can rejoin.
         """
         self._responder.record_members(members)
         roles = dict.fromkeys(former, PeerRole.FORMER) | dict.fromkeys(departed, PeerRole.DEPARTED)
@@ -231,9 +232,10 @@ class Peers:
 
     @property
     def of_other_generations(self) -> tuple[MemberId, ...]:
-        """The connected peers that are on a different branch of the cluster's history than this member.
+        """The connected peers whose generation differs from this member's.
 
-        The result can include both current and former members.
+        A generation is one branch of the cluster's history. The result can include peers that are no longer
+        members.
         """
         return tuple(peer.member for peer in self._members.values() if peer.is_foreign and peer.is_connected)
 
@@ -377,11 +379,14 @@ class Peers:
 
     @property
     def unreliable(self) -> UnreliableRate:
-        """The rate limits for outgoing unreliable messages, and the callback for incoming ones."""
+        """The object that rate limits outgoing unreliable messages and holds the handler for incoming ones."""
         return self._context.unreliable
 
     def send_unreliable(self, to: Iterable[MemberId], frame: bytes, now: float) -> None:
-        """Send an UNRELIABLE frame to these members without queuing it. IDs that are not members are skipped."""
+        """Send an UNRELIABLE frame to each member in `to`, skipping any ID that is not a member's.
+
+        The frame is never queued. It is either sent at once or dropped.
+        """
         members = self._members
         targets = [member for member in to if member in members and not members[member].is_foreign]
         self._context.unreliable.send(
@@ -393,13 +398,13 @@ class Peers:
     def connect_as_joiner(
         self, contact: MemberId, addresses: tuple[Address, ...], invite: tuple[bytes, bytes] | None, now: float
     ) -> None:
-        """Connect as a joiner to `contact`, one of the members listed in the ticket.
+        """Start a handshake with `contact`, a member of the cluster that this process wants to join.
 
-        `invite` is the invite's ID and secret. Pass None when rejoining after a forced recovery, which needs no
-        invite.
+        `invite` is the ID and the secret of the invite in the ticket. Pass None when rejoining after a forced
+        recovery, because rejoining needs no invite.
 
-        The handshake also needs the ticket's `entry_key`. That key is read from `secrets`, which for a joiner
-        holds only one version.
+        The handshake also needs the ticket's `entry_key`, so `secrets` must already contain that key. A joiner's
+        `secrets` has just one element.
         """
         peer = self._contacts.get(contact)
         if peer is None:
@@ -417,9 +422,9 @@ class Peers:
         peer.send_join(self._context.codec.encode(message), now)
 
     def send_to_joiner(self, joiner: MemberId, message: object, now: float) -> None:
-        """Send a message to a joiner, or to a member on another branch (generation) of the cluster's history.
+        """Send a message to a peer that is trying to join. The message must fit in one datagram.
 
-        The message must fit in one datagram.
+        The peer can be a new joiner, or a member that is on another branch of the cluster's history.
         """
         peer = self._responder.joiners.get(joiner) or self._members.get(joiner)
         if peer is None:
@@ -438,8 +443,9 @@ class Peers:
     def public_address(self) -> Address | None:
         """Return this member's public address, as seen from outside its NAT, or None if it is not known.
 
-        An address is returned only if a majority of the peers that report a non-local address agree on it. Two
-        peers thus outvote one that lies or that sees this member through a different NAT.
+        Each peer reports the source address that it sees on this member's datagrams. Reports of this member's own
+        local addresses are ignored. The result is the address that a majority of the remaining reports agree on.
+        Two peers can thus outvote a third that lies or that sees this member through a different NAT.
         """
         own = self._context.addresses
         seen = Counter(address for address in self._context.observed.values() if address not in own)
@@ -474,7 +480,7 @@ class Peers:
     def holds_invite(self, joiner: MemberId, invite: bytes) -> bool:
         """Return whether a joiner has proved that it knows the secret of this invite.
 
-        A former member needs no invite to rejoin, so the result is always True for such a peer.
+        The result is always True for a former member that is rejoining, because rejoining needs no invite.
         """
         peer = self._responder.joiners.get(joiner)
         return peer is None or invite in peer.invites

@@ -108,9 +108,9 @@ class NetSettings:
     Anyone with this file can decrypt the traffic. The environment variable FAILOVER_KEY_LOG also sets this path.
     """
     capture: str = ""
-    """The path of a pcap file to write every datagram to, decrypted, or "" for none.
+    """The path of a pcap file that records every datagram in decrypted form, or "" to capture nothing.
 
-    The environment variable FAILOVER_CAPTURE also sets this path.
+    You can also set the path with the environment variable FAILOVER_CAPTURE.
     """
     capture_size_max: int = CAPTURE_SIZE_MAX
     """The size limit of the capture file, in bytes. Capturing stops when the limit is reached."""

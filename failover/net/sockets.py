@@ -3,9 +3,9 @@
 The main loop exchanges datagrams through a `Transport`. The transport can be a UDP socket, a game's own network
 (see `named_transport`) or a simulated network.
 
-Network errors are counted rather than raised, because Raft tolerates lost datagrams. Examples of such errors are
-full buffers, unreachable networks and firewall rejections. The same applies to the errors that Windows reports on
-a later receive call (codes 10054, 10052 and 10040).
+Network errors are counted rather than raised, because Raft tolerates lost datagrams. Examples are full buffers,
+unreachable networks and firewall rejections. Windows reports some network errors later, from a receive call (codes
+10054, 10052 and 10040). Those errors are also counted rather than raised.
 """
 
 from __future__ import annotations
@@ -247,9 +247,12 @@ def _routed_ips(families: list[socket.AddressFamily]) -> list[str]:
 
 
 def interface_ips(families: list[socket.AddressFamily]) -> list[str]:
-    """Return the IP addresses of all active interfaces, with the default route's first and loopback last.
+    """Return the IP addresses of all active network interfaces.
 
-    Link-local IPv4 addresses are included only if there is nothing else, as when one cable connects two laptops.
+    The addresses that the default route uses come first, and loopback addresses come last.
+
+    Link-local IPv4 addresses are included only if all other addresses are loopback addresses. That happens, for
+    example, when a cable connects two laptops directly.
     """
     routed = _routed_ips(families)
     up = {name for name, stats in psutil.net_if_stats().items() if stats.isup}

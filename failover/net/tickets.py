@@ -30,7 +30,7 @@ CONTACTS_MAX = 4
 ADDRESSES_PER_CONTACT_MAX = 4
 TEXT_SIZE_MAX = 4096
 CHECKSUM_SIZE = 5
-"""The checksum has 40 bits, which is exactly 8 base32 characters."""
+"""The size of a ticket's checksum, in bytes. Five bytes encode to exactly 8 base32 characters."""
 _HEAD = Struct("<BH16s32s16s32sQB")
 """The fixed header of a ticket.
 
@@ -64,9 +64,10 @@ class Ticket:
 
     cluster: ClusterId
     contacts: tuple[Contact, ...]
-    """The 1 to 4 members that the joiner should try, best first.
+    """The members that the joiner should try to connect to, in order of preference.
 
-    Each has 1 to 4 addresses and host names in total.
+    A ticket lists 1 to 4 members. Each member is listed with 1 to 4 addresses, which can be IP addresses or host
+    names.
     """
     entry_key: bytes
     """A 32-byte key that the whole cluster shares. Members ignore handshakes that are made without it.

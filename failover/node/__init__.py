@@ -1,16 +1,17 @@
-"""Implements one running member around the Raft core.
+"""The parts that turn the Raft core into a running member.
 
 Each subpackage imports only from the subpackages listed above it:
 
-runtime/       the engine that owns the core and the network, the main loop, and helper threads
-discovery/     finds other members: DNS names, mDNS and short codes
-bootstrap/     opens a member: creates a cluster, joins one, resumes or rejoins
-requests/      requests, reads and unreliable messages, on both the sending member and the host
-membership/    invites, admission, removal, and the addresses of the other members
-recovery/      snapshots, divergence detection, and forced recovery after quorum loss
-hosting/       runs the server function, and speeds up host migration after a crash or before sleep
+runtime/       the main loop, helper threads, and the engine, which connects the Raft core to the network
+discovery/     finds other members through DNS names, mDNS and short codes
+bootstrap/     starts a member by creating a cluster, joining one, resuming from storage or rejoining
+requests/      sends requests, reads and unreliable messages, and handles them on the host
+membership/    invites, admits and removes members, and tracks their addresses
+recovery/      snapshots, detection of diverged state, and forced recovery after quorum loss
+hosting/       runs the application's server function on the host, and speeds up host migration when
+               the host crashes or its computer is about to sleep
 
-components.py      creates all of the above for one member
+components.py      creates the components from these subpackages for one member
 dispatcher.py      routes the engine's output to those components
 status.py          builds the report that `Member.status()` returns
 group_members.py   admits and removes the computers of a `Group`

@@ -3,14 +3,14 @@
 Announcements let two disconnected members find each other after both have changed addresses. This module does no
 I/O.
 
-An announcement does not name its cluster, member or game. Instead, it carries a MAC of a random value, the
-addresses and the member's ID. The MAC's key is the *entry key*, a secret that the whole cluster shares. To find
-out which member sent an announcement, a receiver computes the MAC for each member ID until one matches. Without
-the entry key, that is impossible.
+An announcement does not name its cluster, member or game. Instead, it carries a MAC that covers a random value,
+the addresses and the member's ID. The MAC's key is the *entry key*, a secret that the whole cluster shares. To
+identify the sender, a receiver computes the MAC for each member ID until one matches. An outsider lacks the entry
+key, and so cannot identify the sender.
 
-Every ticket also contains the entry key, so a valid MAC proves only that the sender once had a ticket. The
-announced addresses are therefore used only to attempt a handshake. Addresses that are routable on the internet are
-rejected, so a forged announcement cannot direct traffic at a remote victim.
+Every ticket also contains the entry key, so a valid MAC proves only that the sender once had a ticket. A receiver
+therefore uses the announced addresses only to attempt a handshake. It also rejects public IP addresses, so that a
+forged announcement cannot direct traffic at a victim on the internet.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ ANNOUNCEMENT_SIZE_MAX = 1 + RANDOM_SIZE + 1 + ADDRESSES_MAX * 19 + MAC_SIZE
 MEMBERS_MAX = 64
 """The maximum number of member IDs to try when identifying the sender of an announcement.
 
-The MAC is computed for each ID with up to 4 versions of the key. Each MAC takes about 1 microsecond.
+Trying one ID takes up to 4 MAC computations, one for each accepted version of the cluster's shared key. Each
+computation takes about 1 microsecond.
 """
 RATE, BURST = 10.0, 40.0
 """The rate limit on verifying announcements: how many per second, and how many in a burst."""
@@ -68,7 +69,11 @@ def announcement(entry_key: bytes, member: MemberId, addresses: Sequence[Address
 
 
 def is_lan_address(address: Address, *, allow_loopback: bool) -> bool:
-    """Return whether an address could be a member's on the LAN: non-global unicast, with port 1024 or higher."""
+    """Return whether `address` is a plausible address for a member on the LAN.
+
+    It must be a non-public unicast address with a port of at least 1024. A loopback address is accepted only if
+    `allow_loopback` is true.
+    """
     ip = ip_of(address)
     if ip.is_loopback:
         return allow_loopback
@@ -92,13 +97,13 @@ def _split_untrusted(data: bytes) -> tuple[bytes, bytes, tuple[Address, ...], by
 
 
 class AnnouncementListener:
-    """Verifies received announcements, and remembers the addresses announced for each member.
+    """Verifies received announcements, and remembers the addresses that each member has announced.
 
     Args:
-        me: This member's ID, used to ignore its own announcements.
-        entry_keys: Returns the current versions of the shared key that authenticates announcements, newest first.
-        members: Returns the IDs of the other members.
-        allow_loopback: Whether to accept loopback addresses, for members on the same computer.
+        me: This member's ID. Announcements from this ID are ignored.
+        entry_keys: A callback that returns the shared keys that authenticate announcements, newest first.
+        members: A callback that returns the IDs of the other members.
+        allow_loopback: Whether to accept loopback addresses, which members on the same computer use.
     """
 
     def __init__(
@@ -124,9 +129,10 @@ class AnnouncementListener:
         self._bucket: TokenBucket | None = None
 
     def on_announcement(self, data: bytes, now: float) -> MemberId | None:
-        """Handle an announcement. Return the announcing member's ID if its addresses are new, or else None.
+        """Verify an announcement, and record the addresses in it.
 
-        An invalid announcement is dropped and counted.
+        Return the sender's member ID if the addresses are new, and None otherwise. An invalid announcement is
+        dropped and counted in `counters`.
         """
         try:
             return self._verify_untrusted(data, now)

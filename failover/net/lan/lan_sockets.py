@@ -137,7 +137,7 @@ class UdpLanSockets:
         """Wait until any of the sockets is readable."""
         async with trio.open_nursery() as nursery:
 
-            @trio.lowlevel.enable_ki_protection  # so that Ctrl+C is raised in the main task, not here
+            @trio.lowlevel.enable_ki_protection  # makes trio raise KeyboardInterrupt in the main task instead
             async def wait(each: socket.socket) -> None:
                 await trio.lowlevel.wait_readable(each)
                 nursery.cancel_scope.cancel()

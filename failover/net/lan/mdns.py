@@ -116,11 +116,13 @@ class ZeroconfMdns:
             record = self._serve(zeroconf, record)
 
     def _serve(self, library: Any, record: TxtRecord) -> TxtRecord | None:
-        """Run zeroconf until it needs a restart, and return the next record to publish.
+        """Run zeroconf until it must be restarted, and return the TXT record to publish after the restart.
 
-        A restart is needed when the network interfaces change, because zeroconf joins only the networks that exist
-        when it starts. A new record also causes a restart. The record lists the member's addresses, so it usually
-        changes together with the interfaces.
+        zeroconf must be restarted when the network interfaces change, because it uses only the interfaces that
+        exist when it starts.
+
+        zeroconf is also restarted to publish a new record. This rarely costs an extra restart, because the record
+        lists the member's addresses and so usually changes when the interfaces do.
         """
         networks = _networks()
         try:
@@ -186,8 +188,8 @@ class ZeroconfMdns:
         import zeroconf  # noqa: PLC0415
 
         info = zeroconf.ServiceInfo(service_type, name)
-        # Ignore the return value. These services publish no address records, so zeroconf always reports them as
-        # incomplete.
+        # `load_from_cache` returns whether the service's records are complete. Ignore that result: members publish
+        # no address records, so it is always False.
         info.load_from_cache(engine)
         if not info.text:
             info.request(engine, QUERY_TIMEOUT_MS)

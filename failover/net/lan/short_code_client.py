@@ -1,4 +1,8 @@
-"""The client side of the short code protocol: discovers servers and tries the code once with each. Sans-IO."""
+"""The client side of the short code protocol, with which a joining player obtains a ticket.
+
+The client discovers the servers on the LAN, and tries the player's code once on each server. It does no I/O
+itself.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,8 @@ from failover.net.lan.short_code_exchange import (
 SEARCH_TIMEOUT_S = 12.0
 """How long the client tries to exchange a code for a ticket, in seconds.
 
-A server pauses for 5 seconds after a wrong guess by any client. This timeout outlasts two such pauses.
+Whenever any client sends a wrong code, the server stops checking codes for 5 seconds. This timeout is long enough
+to wait through two of those pauses.
 """
 QUERY_SCHEDULE_S = (0.0, 0.2, 0.5, 1.0, 2.0, 4.0, 7.0)
 """When discovery queries are sent, in seconds from the start of the search.
@@ -50,7 +55,10 @@ class _Trial:
     nonce: bytes
     side: SPAKE2_A
     request: bytes
-    """The datagram that is retransmitted until the server replies: first OPEN, then CONFIRM."""
+    """The request to retransmit until the server replies.
+
+    This is the OPEN datagram at first, and the CONFIRM datagram once the server has answered the OPEN.
+    """
     retransmit_at: float
     key: bytes | None = None
 

@@ -13,8 +13,8 @@ The *server* is the member that issued the code, and the *client* is the joiner 
 With a PAKE, an eavesdropper cannot test guesses of the code offline. An active attacker can test only one guess
 per exchange, and both sides limit the number of exchanges:
 
-- A server does not reply to a wrong CONFIRM, and checks no other client's code for the next 5 seconds.
-- A client opens at most 8 exchanges, because a fake server could test one guess in each.
+- After a wrong CONFIRM, the server sends no reply and stops checking codes for 5 seconds.
+- A client starts at most 8 exchanges, because each exchange lets a fake server test one guess.
 
 No reply is larger than its request, so a server cannot be used to amplify a flood. The sockets reach only the LAN
 (see `lan_sockets`).
@@ -46,7 +46,10 @@ MAGIC = b"foc\x01"
 """The prefix of every datagram. Its last byte is the protocol version."""
 SEEK, HERE, OPEN, ANSWER, CONFIRM, TICKET, LIST, LISTED = range(1, 9)
 SIZES = {SEEK: 64, HERE: 40, OPEN: 128, ANSWER: 56, CONFIRM: 1152, TICKET: 1152, LIST: 136, LISTED: 136}
-"""The exact size of each kind of datagram. A request is never smaller than its reply (anti-amplification)."""
+"""The exact size of each kind of datagram, in bytes.
+
+No reply is larger than its request, so an attacker cannot use a server to amplify a flood.
+"""
 NONCE_SIZE, COOKIE_SIZE, ELEMENT_SIZE, MAC_SIZE, TAG_SIZE = 16, 16, 32, 32, 16
 _HEADER = 8
 _BODY = _HEADER + NONCE_SIZE
@@ -121,8 +124,8 @@ def split_listing_untrusted(body: bytes) -> tuple[str, str]:
 def confirmation(key: bytes, nonce: bytes) -> bytes:
     """Compute the MAC with which the client proves that it derived the same key as the server.
 
-    The server sends no such MAC. It encrypts the ticket with the key, which proves that the server has the key
-    too.
+    The server needs no MAC for its own proof. It encrypts the ticket with the derived key, and only a holder of
+    that key can produce a valid ciphertext.
     """
     return blake2s(b"failover code confirm" + nonce, key=key).digest()
 

@@ -25,7 +25,10 @@ from failover.net.lan.short_code_exchange import (
 )
 
 QUERY_SCHEDULE = (0.0, 0.2, 0.5)
-"""When the query is sent, as fractions of the search time. It is repeated because broadcasts are often lost."""
+"""The times at which the query for open games is broadcast, as fractions of the search's duration.
+
+The query is sent several times because broadcasts are often lost.
+"""
 ANSWERS_MAX = 32
 
 

@@ -55,7 +55,8 @@ HERE_RATE, HERE_BURST = 50.0, 50.0
 LISTED_RATE, LISTED_BURST = 50.0, 50.0
 """The rate limit on replies to LIST queries, which ask for the open games.
 
-Game menus send these queries repeatedly. With a shared limit, they could lock out a player who has typed a code.
+Game menus send LIST queries repeatedly. These queries have their own limit, so that they cannot crowd out the
+queries of a player who is joining with a code.
 """
 OPEN_RATE, OPEN_BURST = 4.0, 8.0
 """The rate limit on new key exchanges. Each costs the server about 3 ms of elliptic-curve arithmetic."""
@@ -74,7 +75,8 @@ class _Exchange:
     confirmation: bytes | None = None
     """The MAC with which the client proves that it knows the code, or None until the MAC has arrived.
 
-    After a wrong guess by any client, the server waits before it verifies the next MAC.
+    The MAC is stored because the server cannot always verify it at once. The server pauses all verification
+    whenever a client sends a wrong code.
     """
     sealed: bytes | None = None
     """The TICKET datagram for this client, or None until the client's code has been verified.
@@ -220,7 +222,8 @@ class CodeServer:
         self._forget_old(now)
         if now < self._verify_at or not self._is_open(now):
             return
-        # Sources with fewer failures go first, so that repeated guessing cannot lock out an honest client.
+        # Check the clients whose IP addresses have the fewest failed attempts first. An attacker who keeps
+        # guessing then cannot lock out an honest client.
         waiting = [
             (self._failures[each.source.ip], each.began, nonce)
             for nonce, each in self._exchanges.items()
@@ -234,7 +237,10 @@ class CodeServer:
                 return
 
     def _verify(self, nonce: bytes) -> bool:
-        """Check whether one client has proved that it knows the code. If so, send the ticket and return True."""
+        """Verify a client's proof that it knows the code, and return whether the proof is valid.
+
+        If the proof is valid, also send the ticket to the client.
+        """
         exchange = self._exchanges[nonce]
         assert exchange.confirmation is not None
         try:
@@ -267,15 +273,19 @@ class CodeServer:
     def over_at(self) -> float:
         """The time at which the server can be discarded.
 
-        The code must be used up or expired by then. The server also stays until its successful exchanges have
-        expired, in case it has to retransmit a lost ticket.
+        Two conditions must hold by then. First, the code has expired or has no uses left. Second, every successful
+        exchange has expired, so the server no longer has to retransmit a lost ticket.
         """
         sealed = (each.began + EXCHANGE_S for each in self._exchanges.values() if each.sealed is not None)
         last = max(sealed, default=-INFINITE)
         return max(last, self.valid_until if self.uses else -INFINITE)
 
     def is_over(self, now: float) -> bool:
-        """Return whether the code is used up or expired, and the time for retransmitting tickets has passed."""
+        """Return whether the server can be discarded.
+
+        That is the case once the code is no longer valid and no client can still ask for a lost ticket to be
+        resent.
+        """
         return now >= self.over_at
 
     def _is_open(self, now: float) -> bool:

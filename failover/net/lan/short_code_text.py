@@ -5,8 +5,8 @@ One player reads a code aloud, and another player types it to fetch a ticket ove
 A code is 40 random bits, written as eight characters of Crockford's base32. That alphabet omits I, L, O and U. The
 parser reads I and L as 1, and O as 0.
 
-Any computer could try all 2^40 codes offline, so the protocol sends nothing that a guess could be tested against
-(see `short_code_exchange`). Like a ticket, a code must never be logged.
+Forty bits are few enough to brute-force offline. The protocol therefore sends no data that would let an
+eavesdropper check a guess (see `short_code_exchange`). Like a ticket, a code is a secret and must never be logged.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Opens a member: creates a cluster, joins one, resumes from storage, or rejoins.
+"""Starts a member by creating a cluster, joining one, resuming from storage or rejoining.
 
 Bootstrap runs before the Raft core and the main loop exist. Its inputs are the arguments of `open_member` and the
 contents of the storage. Its result is a `StartupState`, which holds the member's identity, the cluster's secrets
@@ -18,13 +18,14 @@ The storage takes precedence over the arguments, so a program can pass the same 
 A *generation* is one branch of the cluster's history. A *rejoin plan* records that this member is to move to
 another generation.
 
-The storage has a cluster once it holds the metadata record `NOTE_CLUSTER`. When a member creates or joins a
-cluster, it stores its identity first and that record afterward. If it crashes in between, the next attempt reuses
-the same member id. The host admits each id only once, so the retry does not add a second member. A `Group` is the
-exception: after an interrupted attempt, the member must start again with empty storage.
+In the table, the storage "has a cluster" if it holds the metadata record `NOTE_CLUSTER`. A member that creates or
+joins a cluster stores its identity first, and `NOTE_CLUSTER` afterward. If the member crashes between the two
+writes, its next attempt reuses the stored member id. The host admits each id only once, so the retry does not add
+a second member. A member of a `Group` cannot retry in this way. After an interrupted attempt, it must start again
+with empty storage.
 
-Admission gives a joiner only the secrets and addresses. The log or a snapshot arrives later through ordinary Raft
-replication. `Node` waits for that data before it lets the application run.
+When a joiner is admitted, it receives only the cluster's secrets and the members' addresses. The log or a snapshot
+arrives later through ordinary Raft replication. `Node` waits for that data before it lets the application run.
 
 A `Group` is a static list of computers with a shared secret. The computers first find each other (`group`,
 `group_contact`). They then choose one computer to define the new cluster (`group_start`), and all write the same

@@ -1,10 +1,10 @@
-"""Validates the arguments of `open_member` before anything is changed.
+"""Validates the arguments of `open_member` before the call has any side effects.
 
 An invalid argument raises an error with a one-line explanation.
 
-This module also tries out the state machine's methods, and logs a warning for each defect that it finds. Without
-the warnings, the developer would notice these defects only much later, when they stop a running member. `digest`
-is first needed after log entries have been applied, and `snapshot` only after about 20,000 entries.
+This module also makes trial calls to the state machine's methods, and logs a warning for each defect that it
+finds. Without the warnings, a defect would show up only much later, by stopping a running member. For example, a
+member first needs `digest` after it has applied log entries. It first needs `snapshot` after about 20,000 entries.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ log = logging.getLogger("failover")
 
 CONFIGURED_ADDRESSES_MAX = 4
 INVITE_ID_SIZE_MAX = 32
-"""The longest invite id that a log record can hold, in bytes."""
+"""The maximum size of an invite id, in bytes. A longer id would not fit in a Raft log record."""
 
 
 def check(
@@ -50,7 +50,8 @@ def check(
 def check_member_id(member: object) -> None:
     """Raise UsageError unless `member` has the type and size of a member id.
 
-    Without this check, an invalid id would be sent to the host, which would misreport it as an unsupported action.
+    Without this check, a request with an invalid id would reach the host. The host would then reject it with a
+    misleading error, which says that the action is not supported.
     """
     if not isinstance(member, bytes) or len(member) != MEMBER_ID_SIZE:
         raise UsageError(f"member must be a member id of {MEMBER_ID_SIZE} bytes, got {member!r:.80}")
@@ -149,7 +150,8 @@ def find_defects(machine: StateMachine) -> Iterator[str]:
     """Try out a state machine's methods, and yield the text of a warning for each defect found."""
     try:
         view = machine.view()
-    # `open_member` calls `view` again later and reports the error then, so no warning is needed here.
+    # No warning is needed if `view` raises. `open_member` calls `view` again later, and reports the exception at
+    # that point.
     except Exception:
         return
     if any(each is view for each in getattr(machine, "__dict__", {}).values()) and type(view).__hash__ is None:

@@ -1,8 +1,8 @@
-"""Defines `Group`, a static list of computers that create a cluster together, and their messages.
+"""Defines `Group`, a static list of computers that create a cluster together.
 
-The computers exchange these bootstrap messages before they have a cluster. Each datagram is encrypted and
-authenticated with the group's shared secret. Bootstrap datagrams use the member's own UDP port, and their first
-byte distinguishes them from the member's other traffic.
+This module also defines the bootstrap messages, which the computers exchange before they have a cluster. Each
+bootstrap datagram is encrypted and authenticated with the group's shared secret. These datagrams share a UDP port
+with the member's other traffic, and are recognized by their first byte.
 """
 
 from __future__ import annotations
@@ -43,8 +43,10 @@ class Group:
     """
 
     addresses: tuple[str, ...]
-    """The computers' addresses, such as "10.0.0.1:7700". A DNS name, such as "tasks.node:7700", may resolve to a
-    single computer or to all computers in the group.
+    """The addresses of the group's computers, such as "10.0.0.1:7700".
+
+    An address can also use a DNS name, as in "tasks.node:7700". The name can resolve to one computer or to all
+    computers in the group.
     """
     secret: bytes = field(repr=False)
     """A shared secret of at least 16 random bytes. Any computer that knows the secret can join the cluster."""
@@ -104,8 +106,9 @@ class Hello:
     in both directions may create a cluster together.
     """
     supports: Annotated[bytes, MaxSize(32)]
-    """The id of the computer that the sender votes for as the cluster's creator. It is empty while the sender has
-    no candidate.
+    """The sender's vote: the id of the computer that should create the cluster.
+
+    The field is empty until the sender has chosen a computer.
     """
 
 
@@ -121,7 +124,7 @@ class Welcome:
     """Message sent by the host in reply to a `Hello`. It carries a ticket for the existing cluster."""
 
     member: MemberId
-    """The id of the computer that sent the `Hello`, and for which the ticket is intended."""
+    """The id of the ticket's intended recipient, which is the computer that sent the `Hello`."""
     ticket: Annotated[str, MaxSize(1000)]
 
 
@@ -135,9 +138,10 @@ class NoHost:
 
 @dataclass(frozen=True, slots=True)
 class NeverHadHost:
-    """Message sent periodically by a member of `cluster` if that cluster has never elected a host.
+    """Message that asks whether the rest of the group has formed a different cluster.
 
-    It lets the sender find out whether the rest of the group has formed a different cluster.
+    A member sends this message periodically if its own cluster has never elected a host. The `cluster` field
+    identifies the sender's cluster.
     """
 
     cluster: ClusterId
@@ -145,9 +149,9 @@ class NeverHadHost:
 
 @dataclass(frozen=True, slots=True)
 class OtherCluster:
-    """Message that reports that the group has already formed a different cluster.
+    """Reply to `NeverHadHost` that reports that the group has already formed a different cluster.
 
-    A member of that cluster sends it in reply to `NeverHadHost`, provided that its own cluster has a host.
+    The sender is a member of that different cluster. It replies only if its cluster has a host.
     """
 
     cluster: ClusterId
