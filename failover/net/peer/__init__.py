@@ -5,13 +5,15 @@ A connection has two independent parts. A *channel* holds the keys from one hand
 DATA datagram carries the number of its channel, called the *receiver index*. The source address plays no part in
 finding the channel, so a channel survives a change of path.
 
-Members behind NATs connect as follows. The members themselves do the jobs of STUN and TURN servers.
+No STUN or TURN servers are needed, because the members provide those services to each other. Members behind NATs
+connect as follows:
 
-1. Address discovery. Every RESPONSE and PONG reports the address that the request came from. The requesting member
-   thus learns its own public address. Its public and local addresses are its *candidates*, which it advertises in
-   handshake initiations and in ADDRESSES frames.
-2. First contact. The initiator sends its handshake to the peer's candidates. It also sends each retry through up
-   to two relays, which are members that it reaches directly. Relayed traffic stays encrypted end to end.
+1. Address discovery. A member's handshakes and PINGs are answered with RESPONSEs and PONGs. Each answer reports
+   the source address that the peer saw, so the member learns its own public address. A member's public and local
+   addresses are its *candidates*. It advertises them in handshake initiations and in ADDRESSES frames.
+2. First contact. The initiator sends its handshake to the peer's candidates. Retries also go through up to two
+   relays. Any member that the initiator reaches directly can be a relay. Relayed traffic stays encrypted end to
+   end.
 3. Hole punching. While a relay is in use, both sides send several rounds of PINGs to each other's candidates. An
    outgoing PING opens a mapping in the sender's NAT, which lets the other side's next PING in. If no PING gets
    through, the relay stays in use, and hole punching is retried about every 30 seconds.
@@ -19,8 +21,8 @@ Members behind NATs connect as follows. The members themselves do the jobs of ST
    member sends at most three times as much data to the address as it has received from there. This is QUIC's
    anti-amplification limit.
 5. Path selection. The path in use is the *active* path. A validated direct path always replaces a relayed one. The
-   active path is also replaced if nothing arrives on it, if it is not validated, or if another path is more than
-   twice as fast.
+   active path is also replaced if it has stopped delivering datagrams, if it has not been validated, or if another
+   path has less than half its round-trip time.
 6. Maintenance. Keepalive PINGs hold the NAT mappings open. When a reply is overdue, *critical* datagrams, such as
    Raft messages, are also sent over a second path, and all candidates are probed again. If the peer still does not
    reply, a new handshake starts.

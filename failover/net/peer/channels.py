@@ -1,12 +1,12 @@
 """Tracks the encrypted channels to one peer, chooses the one to send on, and expires old ones.
 
-If both sides start a handshake at once, there are two channels. That is harmless, because both sides choose
-between them by the same rule (see `prefer`).
+Each handshake creates one channel. If both sides start a handshake at once, there are two channels. That is
+harmless, because both sides use the same rule to choose the channel to send on (see `prefer`).
 
-A channel from a handshake that the peer started is *provisional* (unconfirmed) until a valid DATA datagram arrives
-on it. An attacker can create a provisional channel by replaying an initiation, or by impersonating the peer with
-this member's stolen private key. In neither case can the attacker encrypt valid DATA, so the channel is never
-confirmed.
+When the peer starts a handshake, the new channel is *provisional* (unconfirmed) until a valid DATA datagram
+arrives on it. An attacker can create a provisional channel by replaying the first message of a handshake. An
+attacker who has stolen this member's private key can also create one by posing as the peer. Neither attacker can
+derive the channel's keys to encrypt valid DATA, so the channel is never confirmed.
 """
 
 from __future__ import annotations
@@ -25,17 +25,18 @@ CHANNELS_MAX = 4
 PROVISIONAL_MAX = 4
 """The maximum number of unconfirmed channels per peer.
 
-Each handshake attempt by the peer creates one. On a slow path, the peer retries several times before the first
-response reaches it, and this limit leaves room for those retries.
+Each of the peer's handshake attempts creates an unconfirmed channel. On a slow path, the peer makes several
+attempts before the first response reaches it. The limit is high enough to keep the channels of those attempts.
 """
 RESPONDER_REKEYS_LATER_S = 20.0
 INFINITE = float("inf")
 
 
 class Channels:
-    """The encrypted channels to one peer, each of which holds the keys from one handshake.
+    """The encrypted channels to one peer. A channel holds the keys from one handshake.
 
-    Each open channel is registered in the context, so that its DATA datagrams are passed to `on_data`.
+    Incoming DATA datagrams for these channels go to the `on_data` callback. To arrange that, each open channel is
+    registered in the shared `NetContext`.
     """
 
     __slots__ = ("_context", "_ended", "_member", "_on_data", "confirmed", "provisional", "sending")
@@ -52,8 +53,7 @@ class Channels:
         self._ended = Traffic()
         """The traffic totals of the expired channels.
 
-        The `handshakes` field is an exception: it counts every completed handshake, including those of open
-        channels.
+        Unlike the other totals, `handshakes` also includes the channels that are still open.
         """
 
     def add_provisional(self, channel: Channel) -> None:
@@ -71,9 +71,10 @@ class Channels:
         channel.confirmed = True
 
     def adopt(self, channel: Channel, now: float) -> bool:
-        """Add a confirmed channel, and return whether the peer has restarted since its previous channels.
+        """Add a confirmed channel, and return whether the peer has restarted.
 
-        If the peer has restarted, the channels from before the restart are dropped.
+        The peer has restarted if this channel comes from a newer process than the existing channels do. In that
+        case, the channels to the old process are dropped.
         """
         is_new_process = channel.peer_incarnation > max(
             (each.peer_incarnation for each in self.confirmed), default=0
@@ -84,9 +85,10 @@ class Channels:
             for each in [each for each in self.provisional if each.peer_incarnation < channel.peer_incarnation]:
                 self._drop_provisional(each)
         if not channel.initiated:
-            # Drop the channels left over from the peer's earlier handshake attempts. All other unconfirmed
-            # channels must stay. Suppose that both sides start a handshake at once, and each drops the channel
-            # that the other side initiated. Each side would then send on a channel that the other side has closed.
+            # Drop the channels left over from the peer's earlier handshake attempts, but keep all other
+            # unconfirmed channels. Dropping them all would break the connection when both sides start a handshake
+            # at once. Each side would keep only the channel that it initiated, and the other side would have
+            # closed that channel.
             for each in [each for each in self.provisional if each.created <= channel.created]:
                 self._drop_provisional(each)
         while len(self.confirmed) >= CHANNELS_MAX:
@@ -98,7 +100,10 @@ class Channels:
         return is_new_process
 
     def choose(self, now: float) -> None:
-        """Choose the channel to send on. The other channels keep receiving for `retired_s`, and then expire."""
+        """Choose the channel to send on.
+
+        The channels that are not chosen still accept datagrams for `retired_s` seconds, and then expire.
+        """
         timings = self._context.timings
         best: Channel | None = None
         for channel in self.confirmed:
@@ -119,10 +124,10 @@ class Channels:
         )
 
     def keep_receiving(self, channel: Channel, now: float) -> bool:
-        """Return whether datagrams that arrive on a channel may still be accepted.
+        """Return whether `channel` still accepts incoming datagrams.
 
-        If the channel has been replaced, this also postpones its expiry, because the peer may still be sending on
-        it.
+        Calling this method also postpones the expiry of a channel that a newer channel has replaced. The peer
+        might still be sending on the old channel.
         """
         timings = self._context.timings
         if now >= channel.retire_at or now >= channel.created + timings.channel_age_max_s:
@@ -159,8 +164,9 @@ class Channels:
     def _ends_at(self, channel: Channel) -> float:
         """Return when a channel expires.
 
-        Both `expire` and `deadline` must use this method. An equivalent test such as `now - created >= age` can
-        round differently. The channel would then outlive its deadline, and the main loop would spin.
+        Both `expire` and `deadline` must use this method, so that they agree exactly. A test such as `now -
+        created >= age` is mathematically equivalent, but can round differently. The main loop would then wake at
+        the deadline, find nothing to expire, and spin.
         """
         return min(channel.retire_at, channel.created + self._context.timings.channel_age_max_s)
 
@@ -209,10 +215,11 @@ class Channels:
 
 
 def prefer(first: Channel, second: Channel, *, own: MemberId, peer: MemberId, apart_s: float) -> Channel:
-    """Return which of two channels to send on. Both sides reach the same result.
+    """Return the channel to send on, out of `first` and `second`. The peer makes the same choice.
 
-    Normally the newer channel wins. The exception is when each side initiated one of the channels, at most
-    `apart_s` seconds apart. The winner is then the channel whose initiator has the smaller public key.
+    Normally the newer channel wins. Simultaneous handshakes are the exception. Two handshakes are simultaneous if
+    different sides started them and they completed within `apart_s` seconds of each other. In that case, the
+    channel started by the side with the smaller public key wins.
     """
     apart = abs(first.created - second.created) > apart_s
     if apart or first.initiated == second.initiated:

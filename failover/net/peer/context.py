@@ -44,7 +44,7 @@ class PeerRole(Enum):
     The peer may still exchange MESSAGE frames, so that it can learn of its removal. Its other frames are dropped.
     """
     FORMER = "former"
-    """The peer was left out when the cluster was forcibly recovered from a loss of quorum.
+    """The peer was a member, but was excluded when the cluster was forcibly recovered from quorum loss.
 
     Until the peer has rejoined, only its JOIN frames are accepted.
     """
@@ -88,15 +88,21 @@ class NetContext:
     If this member is behind a NAT, that is its public address.
     """
     channels: dict[int, DatagramHandler] = field(default_factory=dict)
-    """The handler of DATA datagrams for each open channel, by receiver index."""
+    """Maps each open channel's number to the function that handles the channel's DATA datagrams.
+
+    Every DATA datagram carries this number, which is called the receiver index.
+    """
     attempts: dict[int, DatagramHandler] = field(default_factory=dict)
-    """The handler of RESPONSE and COOKIE replies for each handshake in flight, by receiver index."""
+    """Maps the number of each pending handshake attempt to the function that handles replies to it.
+
+    The replies are RESPONSE and COOKIE datagrams. They carry this number as their receiver index.
+    """
     provisional_count: int = 0
     attempt_number: int = 0
     deadline: float | None = None
-    """The earliest time at which any peer's `tick` is due, or None if that time must be recomputed.
+    """The earliest deadline of all peers, cached, or None if the value must be recomputed.
 
-    A `Peer` sets this field to None whenever the peer is closed or its own deadline changes.
+    A `Peer` resets this field to None when its deadline changes and when it is closed.
     """
     counters: Counter[str] = field(default_factory=Counter)
     unreliable: UnreliableRate = field(init=False)
@@ -130,7 +136,10 @@ class NetContext:
             self.transmit(datagram, address)
 
     def candidates(self) -> tuple[Address, ...]:
-        """Return the addresses to advertise for this member: those that peers observed, then its local ones."""
+        """Return the addresses that this member advertises to its peers.
+
+        The public addresses that peers have reported for this member come first, followed by its local addresses.
+        """
         seen = dict.fromkeys(self.observed.values())
         public = [address for address in seen if address not in self.addresses]
         return (*public[:OBSERVED_ADVERTISED_MAX], *self.addresses)[:ADDRESSES_MAX]

@@ -1,4 +1,7 @@
-"""The initiating side of handshakes with one peer: when and where to send initiations, and how to read replies."""
+"""Starts handshakes with one peer, retries them, and handles the peer's replies.
+
+The first datagram of a handshake is called an initiation. This module decides when and where to send it.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,10 @@ allows that reply to be accepted.
 """
 TARGETS_MAX = 6
 HURRIED_S = 1.0
-"""How long to wait before retrying a handshake attempt that `hurry` sent, in seconds."""
+"""The initial retry delay for a handshake that was started because the peer may have a new address.
+
+The value is in seconds. See `HandshakeInitiator.hurry`.
+"""
 CLAIMED_PER_S, CLAIMED_BURST = 1.0, 24.0
 """The rate limit on handshake initiations to one peer's unverified addresses.
 
@@ -32,10 +38,10 @@ Without the limit, a malicious peer could advertise a victim's address as its ow
 victim with initiations of 1,152 bytes each.
 """
 ALL_CLAIMED_PER_S, ALL_CLAIMED_BURST = 16.0, 256.0
-"""The limit on the total rate of handshake initiations to unverified addresses, across all peers.
+"""The rate limit on handshake initiations to unverified addresses, summed over all peers.
 
-A per-peer limit is not enough. An attacker could create many fake members that all advertise the address of one
-victim.
+A per-peer limit is not enough. An attacker could create many fake members and have them all advertise a victim's
+address. This member would then flood the victim with initiations.
 """
 INFINITE = float("inf")
 
@@ -47,9 +53,10 @@ class _Attempt:
     initiator: noise.Initiator
     psk: bytes
     mac1_key: bytes
-    """The key that verifies the first MAC (mac1) of the RESPONSE.
+    """The key for verifying mac1, the first of the two MACs in the peer's RESPONSE.
 
-    It is derived from this member's public key and the shared `entry_key` that the INITIATION used.
+    The key is derived from this member's public key and the cluster's shared `entry_key`. The version of
+    `entry_key` is the same as in this attempt's INITIATION.
     """
     datagram: bytes
     """The INITIATION as first built, without a cookie MAC (mac2).
@@ -105,8 +112,7 @@ class HandshakeInitiator:
         self.wanted_at = -INFINITE
         """When this member last had something to send to the peer.
 
-        For the next `wanted_s` seconds, the backoff is capped at a lower value, so handshakes are retried more
-        often.
+        For `wanted_s` seconds after this time, handshakes are retried more often than on an idle connection.
         """
         self.deadline = INFINITE
         """When the next handshake attempt is due, or infinity if no handshake is in progress."""
@@ -136,10 +142,10 @@ class HandshakeInitiator:
             self._initiate(now)
 
     def hurry(self, now: float) -> None:
-        """Send an initiation at once, because the peer may have a new address.
+        """Start a handshake attempt at once, because the peer may have a new address.
 
-        Retries start at `HURRIED_S` rather than at the shortest backoff. The new address might belong to an
-        innocent third party, which must not be flooded.
+        The first retry waits `HURRIED_S` seconds, which is longer than usual. The new address is unverified, and
+        fast retries could flood an innocent third party.
         """
         self._backoff = HURRIED_S
         self._initiate(now)
@@ -161,8 +167,8 @@ class HandshakeInitiator:
         if targets:
             try:
                 datagram = self._new_attempt(targets)
-            # The peer's public key is invalid. That can happen only if a host with an older version of this
-            # library admitted the peer.
+            # The peer's public key is invalid. The current version of the library refuses to admit such a peer, so
+            # a host with an older version must have admitted it.
             except MalformedBytes:
                 context.counters["peer: unusable key"] += 1
                 self.deadline = INFINITE
@@ -203,8 +209,9 @@ class HandshakeInitiator:
         path = self._paths.known.get(address)
         if isinstance(address, RelayedAddress) or (path is not None and path.was_validated):
             return True
-        # The peer has not advertised this address. It is only the source address of a handshake datagram and could
-        # be forged, so the anti-amplification limit applies.
+        # The peer has not advertised this address. This member only saw it as the source of a handshake datagram,
+        # and source addresses can be forged. Therefore, limit the bytes sent to the address in proportion to the
+        # bytes received from it.
         if not is_claimed:
             return path is not None and path.try_charge(handshake.HANDSHAKE_SIZE, now)
         if self.invite is not None:
@@ -217,8 +224,8 @@ class HandshakeInitiator:
     def _new_attempt(self, targets: list[AnyAddress]) -> bytes:
         """Build an INITIATION datagram, and register a handler for the replies to it.
 
-        The peer might not have the newest version of the cluster's secrets, so each retry uses the next version in
-        turn.
+        The peer might not have the newest version of the cluster's secrets. Successive attempts therefore cycle
+        through all the versions that this member has.
         """
         context = self._context
         secrets = context.secrets[self._tries % len(context.secrets)]
@@ -301,7 +308,11 @@ class HandshakeInitiator:
         self._context.send(handshake.with_cookie(attempt.datagram, cookie), source, now)
 
     def _on_response(self, attempt: _Attempt, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """Complete the handshake. A forged RESPONSE changes no state, so the genuine one is still accepted."""
+        """Verify a RESPONSE, and complete the handshake if it is authentic.
+
+        A forged RESPONSE leaves the handshake's state unchanged, so the genuine RESPONSE can still be accepted
+        later.
+        """
         context = self._context
         sender_index, local_index, message = handshake.split_response(datagram)
         try:
@@ -331,8 +342,9 @@ class HandshakeInitiator:
         context.log_keys(
             ours=local_index, receive=keys.responder_sends, theirs=sender_index, send=keys.initiator_sends
         )
-        # A RESPONSE proves that the peer received the initiation, but not at which address. The source address is
-        # therefore proved only if the initiation went nowhere else. Otherwise, the peer could have received the
-        # initiation at one address and forged another as the source of its RESPONSE.
+        # Decide whether the peer is known to receive datagrams at `source`. The RESPONSE shows that the peer
+        # received the initiation. If the initiation went only to `source`, the peer must have received it there.
+        # If it went to several addresses, the peer could have received it elsewhere and forged the source of the
+        # RESPONSE.
         is_proved = attempt.targets == {source}
         self._on_channel(channel, source, now, len(datagram), is_proved)

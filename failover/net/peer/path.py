@@ -16,7 +16,7 @@ INFINITE = float("inf")
 
 
 class Path:
-    """The state of one route to a peer, which is either a direct address or a relay."""
+    """The state of one network path to a peer. A path is either direct or goes through a relay."""
 
     __slots__ = ("address", "received", "received_at", "round_trip", "sent", "validated_at")
 
@@ -47,9 +47,10 @@ class Path:
         return self.validated_at != -INFINITE
 
     def try_charge(self, size: int, now: float) -> bool:
-        """Return whether the anti-amplification limit allows sending `size` bytes, and count them if so.
+        """Return whether `size` more bytes can be sent on this path. If so, count them toward its limit.
 
-        The limit does not apply to a validated path. Nor does it apply to a relayed path, because a relay forwards
+        The anti-amplification limit caps the bytes sent to an unvalidated address at a multiple of the bytes
+        received from it. Validated paths have no limit. Relayed paths have none either, because a relay forwards
         datagrams only to members.
         """
         if self.is_relayed or self.is_valid(now):

@@ -36,33 +36,39 @@ PINGS_MAX = 32
 PING_LIFE_S = 10.0
 """A PONG that arrives more than this many seconds after its PING is ignored.
 
-Such a delay means that a computer was asleep, and says nothing about the path.
+Such a long delay means that one of the two computers was asleep. It is not a measure of the path's latency.
 """
 PING_BACK_S = 1.0
-"""The minimum time since this member's last PING, in seconds, before it pings back a peer that pinged it."""
+"""The minimum time between this member's previous PING and a return PING, in seconds.
+
+A return PING is one that this member sends because the peer has just pinged it.
+"""
 REVALIDATE_S = 0.2
 """The interval between PINGs on an active path that has not been validated yet."""
 SUSPECT_MIN_S = 0.05
-"""The minimum wait, in seconds, before a missing reply makes the active path suspect (possibly broken).
+"""The minimum time to wait for a reply before suspecting that the active path is broken, in seconds.
 
-On a path where replies usually take longer, the wait is longer too.
+The actual wait is longer on a path where replies are usually slow.
 """
 ASSURED_LEADING_S, ASSURED_FOLLOWING_S = 0.5, 1.5
-"""How long the active path is trusted after a PONG has confirmed it, in seconds.
+"""How long the active path is trusted after a PONG has shown that it works, in seconds.
 
-Normally, a datagram that arrives over another path triggers a check of the active path. While the active path is
-trusted, that check is skipped.
+Normally, a datagram that arrives over another path makes this member check the active path with a PING. While the
+active path is trusted, that check is skipped.
 
-The member with the smaller public key uses the shorter time, and the other member uses the longer time. This
-breaks the tie when two paths work and each member sends on a different one. The member with the shorter time
-rechecks its path before the path counts as silent, and so keeps it. The other member does not recheck in time, so
-its path goes silent and it switches.
+The two values break a tie. Suppose that two paths work, and each member sends on a different one. Neither member
+then receives anything on its own active path, and exactly one of them should switch.
+
+The member with the smaller public key uses the shorter time. It checks its path again soon enough that the path
+never appears broken, so it keeps the path. The other member uses the longer time. Its path appears broken before
+the next check, so it switches.
 """
 DOUBTED_AGAIN_S = 5.0
-"""The minimum time between path searches that are triggered by a datagram on an inactive path, in seconds.
+"""Limits how often a datagram on an inactive path can trigger a full path search, in seconds.
 
-Such a datagram causes a check of the active path. If the previous check was more recent than this, only the active
-path is pinged. Otherwise, all of the peer's addresses are probed.
+Such a datagram makes this member check whether the active path still works. Normally, the check is a full search,
+which pings all of the peer's addresses. If the previous check was less than this long ago, only the active path is
+pinged.
 """
 REPLY_TIME_MAX_S = 1.0
 """Measured reply times are capped at this many seconds.
@@ -95,10 +101,10 @@ class PeerAddresses:
     """The addresses that the peer itself advertises."""
 
     def candidates(self, own: tuple[Address, ...]) -> list[Address]:
-        """Return the peer's addresses that are safe to probe, with the advertised ones first.
+        """Return the peer's addresses that are safe to probe. Addresses that the peer advertises come first.
 
-        `own` is this member's addresses. `is_safe_target` needs them to decide, for example, whether loopback is
-        allowed.
+        `own` holds this member's own addresses. They affect which targets are safe, for example whether a loopback
+        address is allowed.
         """
         unique = dict.fromkeys((*self.claimed, *self.known))
         return [address for address in unique if is_safe_target(address, own)][:CANDIDATES_MAX]
@@ -160,14 +166,16 @@ class Paths:
         on it.
         """
         self._doubted_since = INFINITE
-        """When a datagram on another path first suggested that the active path is broken.
+        """When this member began to suspect that the active path is broken, or infinity if it does not.
 
-        The value is infinity while there is no such doubt. A PONG on the active path ends the doubt.
+        The suspicion begins when the peer's datagrams arrive over another path. It ends when a PONG arrives on the
+        active path.
         """
         self._searched_for = -INFINITE
         """The start time of the most recent outage that triggered a path search.
 
-        It keeps one outage from triggering several searches.
+        An outage is a period without replies on the active path. This field ensures that each outage triggers only
+        one search.
         """
         self._previous: AnyAddress | None = None
         self._probe_rounds: list[float] = []
@@ -193,11 +201,11 @@ class Paths:
     def send(self, datagram: bytes, now: float, is_critical: bool, is_relaying: bool) -> None:
         """Send a datagram to the peer, normally over the active path.
 
-        If a reply on the active path is overdue and another path works, the other path is used instead. With
-        `is_critical`, both paths are then used.
+        If a reply on the active path is overdue and another path works, the datagram goes over the other path
+        instead. If a reply is overdue and `is_critical` is true, the datagram goes over both paths.
 
-        `is_relaying` means that the datagram carries a RELAY frame. Such a datagram must not go through a second
-        relay.
+        Pass `is_relaying=True` if the datagram carries a RELAY frame. The datagram is then kept off relayed paths,
+        because it must not pass through two relays.
         """
         active = self.active
         assert active is not None
@@ -237,7 +245,10 @@ class Paths:
             self._context.send(datagram, target, now)
 
     def _best_other(self, now: float, *, may_be_relayed: bool) -> Path | None:
-        """Return the most recently used inactive path, preferring validated ones."""
+        """Return the best alternative to the active path, or None if there is no alternative.
+
+        Validated paths are preferred. Among equally good paths, the most recently used one is chosen.
+        """
         others = [path for path in reversed(self.known.values()) if path.address != self.active]
         if not may_be_relayed:
             others = [path for path in others if not path.is_relayed]
@@ -255,16 +266,16 @@ class Paths:
         while len(self._pings) > PINGS_MAX:
             del self._pings[next(iter(self._pings))]
         datagram = channel.seal(frames.ping(token))
-        # The anti-amplification limit can block this PING. The connection still recovers, because the peer then
-        # retries the handshake.
+        # If the address is not validated yet, the anti-amplification limit can prevent this PING from being sent.
+        # That does not leave the connection stuck, because a peer that receives nothing retries its handshake.
         if self._charge(target, len(datagram), now):
             self._context.send(datagram, target, now)
 
     def _charge(self, address: AnyAddress, size: int, now: float) -> bool:
-        """Return whether the anti-amplification limit allows a PING or PONG, and count its bytes if so.
+        """Return whether a PING or PONG of `size` bytes can be sent to `address`. If so, count its bytes.
 
-        The limit applies only if `address` is the active path and has not been validated yet. PINGs and PONGs to
-        other addresses are always allowed, because NAT hole punching depends on them.
+        The anti-amplification limit is enforced only for the active path, and only until that path is validated.
+        Other addresses are exempt, because NAT hole punching has to send to addresses that have not replied yet.
         """
         if self._unvalidated is not None and self._unvalidated.address == address:
             return self._unvalidated.try_charge(size, now)
@@ -310,9 +321,11 @@ class Paths:
         datagram = channel.seal(frames.pong(token, None if isinstance(source, RelayedAddress) else source))
         if self._charge(source, len(datagram), now):
             self._context.send(datagram, source, now)
-        # Ping the peer back. Its PING can mean that this member's public address has changed, and a PONG from the
-        # peer would report the new address. The minimum interval grows with the round-trip time, so that two peers
-        # on a slow path do not ping each other back forever.
+        # Ping the peer back. The peer might have sent its PING because this member's public address changed. If
+        # so, the peer's PONG will report the new address.
+        #
+        # Wait at least two round trips between PINGs. Otherwise, two peers on a slow path would keep answering
+        # each other's PINGs with more PINGs.
         interval_s = max(PING_BACK_S, 2 * (self.round_trip_s or 0.0))
         if source == self.active and now - self._pinged_at >= interval_s:
             self.ping(now)
@@ -373,13 +386,13 @@ class Paths:
     def on_handshake(
         self, source: AnyAddress, now: float, *, size: int, is_new_process: bool, is_proved: bool
     ) -> None:
-        """Update the paths after a handshake has completed.
+        """Record the path over which a handshake has just completed, and switch to it if appropriate.
 
-        The handshake's last datagram had `size` bytes and came from `source`. That path does not replace a direct
-        path that still works.
+        If the active path is direct and still works, it stays active.
 
-        `is_proved` means that the peer is known to receive datagrams at `source`, so the path is validated.
-        Otherwise, the anti-amplification limit applies to the path.
+        `source` and `size` describe the last datagram of the handshake. Pass `is_proved=True` if the peer is known
+        to receive datagrams at `source`. The path then counts as validated. Otherwise, the anti-amplification
+        limit restricts how much can be sent on the path.
         """
         path = self._touch(source)
         path.received += size
@@ -412,7 +425,10 @@ class Paths:
     # Choosing the active path.
 
     def _consider(self, path: Path, now: float) -> None:
-        """Switch to the validated `path` if the active path is silent, unvalidated or clearly worse."""
+        """Switch to `path`, which has been validated, if it should replace the active path.
+
+        The active path is replaced if it appears broken, has not been validated, or is clearly worse than `path`.
+        """
         active = self.known.get(self.active) if self.active is not None else None
         was_just_left = path.address == self._previous and now - self.active_since < SWITCH_BACK_DELAY_S
         if (
@@ -498,8 +514,8 @@ class Paths:
 def _is_better(path: Path, active: Path) -> bool:
     """Return whether `path` is enough of an improvement to replace the `active` path.
 
-    A direct path beats a relayed one. If both paths are of the same kind, the round-trip time of `path` must be
-    less than half that of `active`, by a margin of 5 ms.
+    A direct path beats a relayed one. Between two direct paths or two relayed paths, the round-trip time (RTT)
+    decides: `path` wins if `path RTT < active RTT / 2 - 5 ms`.
     """
     if path.is_relayed != active.is_relayed:
         return active.is_relayed

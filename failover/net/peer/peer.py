@@ -1,4 +1,7 @@
-"""The connection to one member or joiner: sends messages to that peer and dispatches the frames from it."""
+"""The connection to one peer, which can be a member or a joiner.
+
+This module sends messages to the peer, and passes each frame that the peer sends to the right handler.
+"""
 
 from __future__ import annotations
 
@@ -27,11 +30,15 @@ from failover.net.transfers.sender import Sender
 QUEUE_MAX = 16
 """How many small messages may be queued until a handshake completes. The oldest are dropped first."""
 RECENT_ROUND_TRIPS = 4
-"""How many recent round-trip times are kept. Keepalive PINGs alone supply this many in about half a minute."""
-ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST = 1 / 30, 4.0
-"""The rate limit on a peer's reports that this member has a new public address.
+"""How many recent round-trip time samples are kept.
 
-The limit is needed because each report makes all other peers probe the reported address.
+Even on an idle connection, keepalive PINGs replace all the samples in about half a minute.
+"""
+ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST = 1 / 30, 4.0
+"""Limits how often one peer can report a new public address for this member.
+
+This member advertises each newly reported address to all its peers, and they all probe it. Without the limit, one
+peer could therefore cause a flood of probes.
 """
 INFINITE = float("inf")
 
@@ -61,7 +68,10 @@ class Peer:
         self.asked_at = INFINITE
         """When the peer last asked to join. A joiner that stops asking is dropped."""
         self.invites: set[bytes] = set()
-        """If the peer is a joiner, the IDs of the invites whose secrets it has proved that it knows."""
+        """The IDs of the invites that the peer holds, if the peer is a joiner.
+
+        An ID is added once the peer has proved that it knows the invite's secret.
+        """
         self.last_received_at: float | None = None
         self.deadline = INFINITE
         """The time at which `tick` must next be called.
@@ -153,10 +163,10 @@ class Peer:
             self._wake_at(self._probe_at)
 
     def send_encoded(self, encoded: bytes, now: float) -> None:
-        """Send an encoded message in one datagram, or in chunks if it is too large for one.
+        """Send an encoded message. A message that does not fit in one datagram is sent in chunks.
 
-        If there is no channel to the peer yet, a handshake is started, and a small message is queued until it
-        completes.
+        If there is no channel to the peer yet, this starts a handshake. A message that fits in one datagram is
+        then queued until the handshake completes. A larger message is dropped.
         """
         if self.is_foreign:
             self.context.counters["send: to another generation"] += 1
@@ -231,7 +241,7 @@ class Peer:
             self.paths.start_search(now)
 
     def ping(self, now: float, channel: Channel | None = None) -> None:
-        """Check that the peer is reachable, and measure the round-trip time."""
+        """Send a PING to check that the peer is reachable and to measure the round-trip time."""
         self.paths.ping(now, channel=channel)
         self._expect_reply(now)
 
@@ -284,9 +294,10 @@ class Peer:
             self._on_frame(frame, source, now)
 
     def _drop_repeated_requests(self, found: list[frames.Frame]) -> list[frames.Frame]:
-        """Remove all but the first PING frame and the first RELAY frame from a datagram's frames.
+        """Return the frames of one datagram, keeping at most one PING frame and one RELAY frame.
 
-        Each such frame makes this member send a datagram, so one datagram full of them could trigger a flood.
+        Every PING or RELAY frame makes this member send a datagram. Without this filter, a single datagram packed
+        with such frames could trigger a flood.
         """
         kept: list[frames.Frame] = []
         seen: set[type] = set()
@@ -377,7 +388,10 @@ class Peer:
         context.join_inbox.append((self.member, message))
 
     def _open_sink(self, header: bytes, size: int) -> tuple[object, SnapshotSink] | None:
-        """Return a snapshot's decoded header and the object that will store its chunks, or None to refuse it."""
+        """Prepare to receive a snapshot. Return None if the snapshot is refused.
+
+        Otherwise, return the snapshot's decoded header and the `SnapshotSink` that will store its chunks.
+        """
         try:
             message = self.context.codec.decode_untrusted(header)
         except MalformedBytes as error:
@@ -403,9 +417,9 @@ class Peer:
             self.sender.round_trip.sample(round_trip_s)
 
     def _record_observed(self, address: Address | None, now: float) -> None:
-        """Record the address from which the peer claims to receive this member's datagrams.
+        """Record the source address that the peer reports seeing on this member's datagrams.
 
-        These reports are how a member behind a NAT discovers its public address.
+        A member behind a NAT learns its public address from these reports.
         """
         context = self.context
         if address is None or self.role not in (PeerRole.MEMBER, PeerRole.CONTACT):
@@ -437,17 +451,18 @@ class Peer:
         """
         if not self.replay_filter.is_rolled_back(payload.run, payload.previous_incarnation):
             return False
-        # Joiners are left out. A joiner can generate any number of IDs, so the set could grow without bound.
+        # Record only members, not joiners. A joiner can generate any number of IDs, so recording joiners would let
+        # `rolled_back` grow without bound.
         if self.role is PeerRole.MEMBER:
             self.context.rolled_back.add(self.member)
         self.context.counters["handshake: storage rolled back or copied"] += 1
         return True
 
     def _accept_response(self, payload: ResponsePayload, source: AnyAddress, now: float) -> bool:
-        """Record what an authentic RESPONSE reports, and return True.
+        """Return whether an authentic RESPONSE is acceptable. If it is, record the details that it carries.
 
-        Return False instead if the peer has restarted since it sent the RESPONSE, or if it runs from a copy or an
-        old backup of its storage.
+        A RESPONSE is rejected if the peer has restarted since sending it. It is also rejected if the peer was
+        started from a copy or an old backup of its storage.
         """
         if payload.incarnation < self.replay_filter.incarnation or self.detect_rollback(payload):
             return False
@@ -483,16 +498,16 @@ class Peer:
     def adopt(self, channel: Channel, source: AnyAddress, now: float, size: int, is_proved: bool) -> None:
         """Start using the channel of a completed handshake.
 
-        The last datagram of the handshake had `size` bytes and came from `source`. `is_proved` is true if that
-        datagram answered one that was sent to `source`. The peer is then known to receive datagrams at that
-        address.
+        `source` and `size` describe the last datagram of the handshake. Pass `is_proved=True` if the peer is known
+        to receive datagrams at `source`. That is the case if this member sent a datagram to `source` and the peer
+        answered it.
         """
         is_new_process = self.channels.adopt(channel, now)
         has_generation = self.role in (PeerRole.MEMBER, PeerRole.FORMER)
         self.is_foreign = has_generation and channel.generation != self.context.generation
         if self.is_foreign:
-            # The peer turns out to be on another branch of the cluster's history, where the queued messages do not
-            # apply.
+            # The handshake showed that the peer is on another branch of the cluster's history. The queued messages
+            # are valid only on this member's branch, so drop them.
             self._queue.clear()
         if self.is_foreign or is_new_process:
             self._reset_transfers()
@@ -577,10 +592,12 @@ class Peer:
         return self.asked_at + self.context.timings.guest_idle_s if self.role is PeerRole.JOINER else INFINITE
 
     def _handshake_due(self) -> float:
-        """Return when the next handshake is due.
+        """Return when this member should start its next handshake with the peer.
 
-        A handshake is due when the peer has stopped responding, or when it is time to replace the keys. Return
-        infinity for a joiner or a removed member, since such a peer must start its own handshakes.
+        A handshake is needed when the peer has stopped responding, or when the keys are due to be replaced.
+
+        The result is infinity if the peer is a joiner or a removed member. Such peers must start all handshakes
+        themselves.
         """
         if self.role in (PeerRole.JOINER, PeerRole.DEPARTED) or self.initiator.is_running:
             return INFINITE

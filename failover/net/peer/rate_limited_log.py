@@ -22,7 +22,10 @@ TEXT_SIZE_MAX = 120
 
 
 class RateLimitedLog:
-    """Limits warnings about unreadable data to one per minute per peer, and counts the suppressed ones."""
+    """Logs warnings about peers that send unreadable data, at most once a minute for each peer.
+
+    Suppressed warnings are counted.
+    """
 
     __slots__ = ("_peers",)
 

@@ -1,6 +1,10 @@
-"""Relays datagrams between members that cannot reach each other: one hop, current members only, rate limited.
+"""Relays datagrams between members that cannot reach each other directly.
 
-The channel is encrypted end to end. The relay learns only which members communicate and how much they send.
+A relay is a third member that forwards the datagrams. A datagram passes through at most one relay. Only current
+members can use a relay, and their traffic is rate limited.
+
+Relayed datagrams stay encrypted end to end. The relay learns only which members communicate and how much they
+send.
 """
 
 from __future__ import annotations
@@ -28,7 +32,7 @@ OVERHEAD_SIZE = 76
 
 
 class Hop(Protocol):
-    """The connection to one member, as the relay code uses it to send and forward datagrams."""
+    """The interface that `Relayer` needs from the connection to one member."""
 
     member: MemberId
     round_trip: RoundTripTime
@@ -56,7 +60,10 @@ class Relayer:
         self._on_relayed = on_relayed
         self._members: dict[bytes, Hop] = {}
         self._refused: dict[RelayedAddress, float] = {}
-        """Maps each route whose relay could not reach the target to the time when it may be tried again."""
+        """For each route that a relay has refused, the time when the route can be tried again.
+
+        A relay refuses a route when it cannot reach the destination.
+        """
         self._buckets: dict[MemberId, TokenBucket] = {}
         self.passed_on = 0
         """The number of datagrams forwarded for other members."""
@@ -71,7 +78,7 @@ class Relayer:
     # Using relays.
 
     def routes_to(self, target: Hop, now: float) -> list[RelayedAddress]:
-        """Return the relayed routes to `target`, ordered by the round-trip time to the relay."""
+        """Return the routes that reach `target` through a relay, starting with the lowest-latency relay."""
         wanted = short_id(target.member)
         if self._members.get(wanted) is not target:
             return []

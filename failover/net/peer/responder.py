@@ -1,24 +1,25 @@
 """The responding side of handshakes.
 
-An INITIATION must pass the following checks in order. The cheap checks come first, so that an attacker cannot
-easily cause expensive work.
+A handshake starts with an INITIATION datagram, which must pass the following checks in order. The cheap checks
+come first, so that an attacker cannot easily cause expensive work.
 
-1. The size and version are correct (`Peers` checks these), and the datagram is not a duplicate.
-2. The first MAC (mac1) is valid, which requires a key that only members and ticket holders have. A datagram from
-   an outsider is dropped here, within microseconds and without a reply.
-3. If this member is under load, the second MAC (mac2) is valid too, which proves the sender's address. If mac2 is
-   invalid, the sender gets only a COOKIE, with which it can compute mac2 and try again.
+1. The size and version are correct (`Peers` checks both), and the datagram is not a duplicate.
+2. The first MAC (mac1) is valid. Computing mac1 requires a key that only members and ticket holders have. A
+   datagram from an outsider is therefore dropped here, within microseconds and without a reply.
+3. If this member is under load, the second MAC (mac2) must be valid too. Computing mac2 requires a cookie that
+   this member sent to the source address, so a valid mac2 shows that the address is genuine. If mac2 is invalid,
+   the only reply is a COOKIE datagram, which lets the sender try again.
 4. Neither the per-source rate limit nor the total rate limit is exceeded.
 5. The Noise handshake message is authentic.
-6. The sender is a member, or names an open invite.
-7. The datagram is not a replay. It carries a number that increases whenever the sender restarts (its
-   *incarnation*) and an attempt number, and this pair must be new.
+6. The sender is a member, or presents the ID of an open invite.
+7. The datagram is not a replay. It carries an attempt number and the sender's *incarnation*, a number that
+   increases whenever the sender restarts. This pair of numbers must be new.
 
-The responder then sends a RESPONSE and creates a channel, which is *provisional* until the initiator uses it.
-Until then, nothing else changes: the active path, the sending channel, the membership and the peer's details all
-stay as they were.
+The responder then sends a RESPONSE and creates a channel. The channel is *provisional* until the initiator sends
+data on it. A provisional channel has no effect on the active path, the channel used for sending, the membership or
+the stored details of the peer.
 
-If the initiator runs from a copy or an old backup of its storage, the RESPONSE reports that problem, and no
+If the initiator was started from a copy or an old backup of its storage, the RESPONSE reports that problem, and no
 channel is created.
 """
 
@@ -70,14 +71,14 @@ class HandshakeResponder:
         self._admitted: set[MemberId] = set()
         """The joiners that have been admitted as members.
 
-        An admitted joiner keeps its entry in `joiners`, so that it can still receive the reply to its join
-        request. That entry can be evicted when another joiner needs the room.
+        An admitted joiner stays in `joiners`, so that it can still receive the reply to its join request. When
+        `joiners` is full, an admitted joiner can be evicted to make room for a new joiner.
         """
         self.invites: dict[bytes, bytes] = {}
         self._keys: list[tuple[Secrets, blake2s]] = []
-        """One pair for each version of the cluster's secrets: the secrets, and a hash object keyed with them.
+        """Each version of the cluster's secrets, paired with a hash object that is keyed for that version.
 
-        The hash object is used to verify the first MAC (mac1) of handshake initiations.
+        The hash objects verify the first MAC (mac1) of incoming handshake initiations.
         """
         self._seen: dict[bytes, None] = {}
         self._load = LoadDetector()
@@ -94,9 +95,9 @@ class HandshakeResponder:
         ]
 
     def initiation_received(self, datagram: bytes, source: AnyAddress, now: float) -> None:
-        """Handle an INITIATION. The caller must have checked its size and version.
+        """Handle an INITIATION datagram whose size and protocol version the caller has already checked.
 
-        If the INITIATION is dropped, the counter for the reason is incremented.
+        If the datagram is dropped, it is counted under the reason for the drop.
         """
         reason = self._check_and_respond(datagram, source, now)
         if reason is not None:
@@ -130,9 +131,10 @@ class HandshakeResponder:
         return self._read(datagram, secrets, source, now, is_at_its_address=is_at_its_address)
 
     def _secrets_of(self, digest: bytes, mac1: bytes) -> Secrets | None:
-        """Return the version of the cluster's secrets that `mac1` was computed with, or None if none matches.
+        """Return the version of the cluster's secrets that produced `mac1`, or None if no version matches.
 
-        The hash objects are keyed in advance and copied here, which is twice as fast as keying new ones.
+        This method copies hash objects that already contain the key. Copying is twice as fast as creating a new
+        keyed hash object for each datagram.
         """
         for secrets, keyed in self._keys:
             mac = keyed.copy()
@@ -162,11 +164,11 @@ class HandshakeResponder:
     def _is_member_network(self, source: AnyAddress) -> bool:
         """Return whether `source` is on the same network as a known member.
 
-        A member that restarts usually reconnects from the same network as before. Such sources may exceed the
-        shared rate limit, so that a flood from elsewhere cannot keep members from reconnecting.
+        Handshakes from such networks are allowed to exceed the total rate limit. A member that restarts usually
+        reconnects from its previous network, so a flood from other networks cannot lock it out.
         """
         if isinstance(source, RelayedAddress):
-            return True  # Only members act as relays, and the per-source rate limit still applies.
+            return True  # a relay is always a member, and the per-source rate limit still applies
         network = network_of(source)
         return any(
             network_of(address) == network
@@ -178,7 +180,7 @@ class HandshakeResponder:
     def _read(
         self, datagram: bytes, secrets: Secrets, source: AnyAddress, now: float, *, is_at_its_address: bool
     ) -> str | None:
-        """Run the expensive checks: decrypt the Noise message and identify the member or joiner that sent it."""
+        """Run the expensive checks on a handshake initiation: decrypt it, and identify its sender."""
         index, message = handshake.split_initiation(datagram)
         try:
             responder = noise.Responder(
@@ -206,9 +208,10 @@ class HandshakeResponder:
     def _check_incarnation(
         self, peer: Peer, initiation: _Initiation, now: float, *, is_at_its_address: bool
     ) -> str | None:
-        """Respond to an initiation, unless it is a replay or its sender runs from copied storage.
+        """Respond to a handshake initiation, unless it is a replay or its sender's storage is out of date.
 
-        Return the reason why the initiation was rejected, or None if it was accepted.
+        Storage is out of date if it was copied or restored from an old backup. Return the reason for rejecting the
+        initiation, or None if it was accepted.
         """
         claims, replay_filter = initiation.claims, peer.replay_filter
         if replay_filter.needs_copy_warning(claims.run, claims.previous_incarnation, claims.attempt):
@@ -227,10 +230,10 @@ class HandshakeResponder:
     def _admit(
         self, static: MemberId, payload: handshake.InitiationPayload, source: AnyAddress, now: float
     ) -> tuple[Peer, bytes] | str:
-        """Check that the initiator is a member or names an open invite.
+        """Check that the handshake's initiator is a member or has presented the ID of an open invite.
 
-        If so, return its `Peer` and the pre-shared key for the handshake. Otherwise, return the reason for
-        rejecting the initiator.
+        If the check passes, return the initiator's `Peer` and the pre-shared key for the handshake. Otherwise,
+        return a string with the reason for the rejection.
         """
         if payload.invite_id == handshake.NO_INVITE:
             peer = self._members.get(static)
@@ -252,7 +255,7 @@ class HandshakeResponder:
         return joiner, secret
 
     def record_members(self, members: Collection[MemberId]) -> None:
-        """Record which joiners have become members, given the current membership."""
+        """Mark each joiner that appears in `members` as admitted to the cluster."""
         self._admitted = {joiner for joiner in self.joiners if joiner in self._admitted or joiner in members}
 
     def _make_room(self) -> bool:
@@ -299,10 +302,11 @@ class HandshakeResponder:
         peer.add_provisional(channel)
 
     def _send_copy_warning(self, peer: Peer, initiation: _Initiation, now: float) -> None:
-        """Reject an initiator that runs from a copy or an old backup of its storage.
+        """Reject an initiator that was started from a copy or an old backup of its storage.
 
-        The RESPONSE carries proof: an authenticated record that the initiator issued when it was started on an
-        earlier occasion. The initiator's storage has no trace of that start, so the storage must be out of date.
+        Each time that a member starts, it issues an authenticated record of that start. The RESPONSE contains one
+        such record that the initiator issued earlier. The initiator will not find that start in its storage, which
+        proves to the initiator that its storage is out of date.
         """
         self._send_response(peer, initiation, self._context.new_index(), peer.replay_filter.run, now)
 

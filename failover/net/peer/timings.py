@@ -39,10 +39,10 @@ class NetTimings:
     guest_idle_s: float = 15.0
     """A joiner is dropped if it sends no join request for this long, even if it sends other datagrams."""
     prefer_apart_s: float = 5.0
-    """Two handshakes that complete within this time of each other count as simultaneous.
+    """Two handshakes that complete within this many seconds of each other count as simultaneous.
 
-    Normally, both sides send on the channel from the newer handshake. After simultaneous handshakes, they choose
-    the channel by comparing their public keys instead.
+    Normally, both peers send on the channel from the newer handshake. After simultaneous handshakes, both use the
+    channel that was started by the peer with the smaller public key.
     """
     path_silence_s: float = 1.0
     """If nothing arrives on the path in use for this long, another validated path may replace it."""

@@ -20,8 +20,8 @@ OVERHEAD_SIZE = HEADER_SIZE + TAG_SIZE + 28
 BURST_S = 0.125
 """The token bucket's capacity, expressed as seconds of traffic at the full rate.
 
-It lets an application catch up after a brief stall, but is small enough that a burst does not build long queues in
-routers.
+The capacity is large enough for an application to catch up after a brief stall. It is also small enough that a
+burst does not build long queues in routers.
 """
 BURST_SIZE_MIN = 4_096
 """The minimum capacity of a token bucket, in bytes.
@@ -33,7 +33,10 @@ Received = Callable[[MemberId, Unreliable], None]
 
 
 def bucket_of(bytes_per_s: float) -> TokenBucket:
-    """Return a token bucket with this rate that holds `BURST_S` seconds of traffic. A rate of 0 blocks all."""
+    """Return a token bucket that refills at `bytes_per_s` and holds `BURST_S` seconds of traffic.
+
+    If the rate is 0, the bucket blocks all traffic.
+    """
     burst = max(bytes_per_s * BURST_S, BURST_SIZE_MIN) if bytes_per_s else 0.0
     return TokenBucket(bytes_per_s, burst, 0.0)
 
@@ -64,9 +67,9 @@ class UnreliableRate:
     def send(
         self, members: Sequence[MemberId], frame_size: int, now: float, emit: Callable[[MemberId], bool]
     ) -> None:
-        """Call `emit` for each member that the rate limits allow sending to.
+        """Send a frame to each of `members` by calling `emit`, skipping any send that exceeds a rate limit.
 
-        The frame is charged against the limits only if `emit` returns True.
+        A send counts toward the limits only if `emit` returns True.
         """
         size = frame_size + OVERHEAD_SIZE
         # Rotate the order, so that the shared limit does not always starve the same members.

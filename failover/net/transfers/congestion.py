@@ -4,19 +4,20 @@ Small messages bypass congestion control, but they still have to wait in any rou
 up. To keep those queues short, the controller reacts to delay, as FAST TCP does (Wei, Jin, Low and Hegde 2006,
 equation 4).
 
-Once per round trip, the window moves toward `window * base RTT / RTT + share`. The *base RTT* is the round-trip
-time without queuing, and the *share* is the number of chunks that the sender aims to keep queued. The window
-reaches that goal within a few round trips, whatever its initial size.
+Once per round trip, the window moves toward a target size of `window * base RTT / RTT + share`. The *base RTT* is
+the round-trip time without queuing. The *share* is the number of chunks that the sender aims to keep in router
+queues. The window converges within a few round trips, whatever its initial size.
 
 The controller differs from FAST TCP in these ways:
 
-- The share grows with the square root of the sending rate, so a faster transfer may queue more chunks, as in BBR
-  and Copa. Two transfers still divide a bottleneck fairly, and a slow link does not get a long queue.
+- The share grows with the square root of the sending rate. As in BBR and Copa, a faster transfer is thus allowed
+  to queue more chunks, and a slow link gets only a short queue. Two transfers still divide a bottleneck fairly.
 - The first few milliseconds of extra delay are ignored, because they come from process scheduling, not queuing.
 - The formula uses the lowest RTT sample of each round trip, so that jitter is not mistaken for queuing. Copa calls
   this the "standing" RTT (Arun and Balakrishnan 2018).
-- The base RTT is the lowest sample of the last 10 to 20 seconds. If the queue never emptied, that value would be
-  too high. Every 10 seconds, the window is therefore cut to a quarter for two round trips, as in LEDBAT++ and BBR.
+- The base RTT is the lowest sample of the last 10 to 20 seconds. That sample is accurate only if the router queue
+  was empty at some point. To empty the queue, the window is cut to a quarter for two round trips every 10 seconds,
+  as in LEDBAT++ and BBR.
 
 Packet loss shrinks the window only if the loss is heavy, because a wireless link that loses 2% of its datagrams is
 not congested. Slow start grows the window by 50% per round trip until the RTT rises (HyStart, RFC 9406). Pacing
@@ -52,9 +53,10 @@ STEP = 0.5
 """Each round trip, the congestion window moves this fraction of the way toward its target size."""
 BASE_KEPT_S = 10.0
 DRAIN, DRAIN_ROUND_TRIPS = 1 / 4, 2.0
-"""To drain router queues, the congestion window is cut to `DRAIN` of its size for `DRAIN_ROUND_TRIPS` round trips.
+"""How far and for how long the congestion window shrinks in order to let router queues drain.
 
-That happens after slow start, and then every `BASE_KEPT_S` seconds.
+The window is multiplied by `DRAIN` for `DRAIN_ROUND_TRIPS` round trips. The queues are drained when slow start
+ends, and every `BASE_KEPT_S` seconds after that.
 """
 HEAVY_LOSS = 0.1
 """The loss rate above which the congestion window shrinks, in proportion to the loss."""
@@ -245,7 +247,10 @@ class CongestionController:
         self._round_ends = now + (self.round_trip.smoothed_s or RTO_INITIAL_S)
 
     def _shrink_on_heavy_loss(self) -> bool:
-        """If the recent loss rate exceeds `HEAVY_LOSS`, shrink the window in proportion to it and return True."""
+        """Shrink the window if the recent loss rate exceeds `HEAVY_LOSS`. Return True in that case.
+
+        For example, a loss rate of 20% shrinks the window by 20%.
+        """
         if self._acked + self._lost < LOSS_SAMPLE_MIN:
             return False
         part = self._lost / (self._acked + self._lost)
@@ -273,7 +278,10 @@ class CongestionController:
         return smoothed_s / (self.window * (PACE_GAIN_STARTUP if self.in_slow_start else PACE_GAIN))
 
     def pacing_credit(self, now: float) -> int:
-        """Return how many chunks the pacer allows sending now. Afterward, pass the number sent to `on_sent`."""
+        """Return how many chunks can be sent now without exceeding the pacing rate.
+
+        After sending, call `on_sent` with the number of chunks that were actually sent.
+        """
         interval_s = max(self._interval_s(), 1e-6)
         burst = min(max(BURST_MIN, BURST_S / interval_s), BURST_MAX)
         self._credit = min(self._credit + max(0.0, now - self._credit_at) / interval_s, burst)

@@ -1,7 +1,8 @@
-"""The reassembly state of incoming transfers, and the partial snapshots that are kept for resuming.
+"""Tracks the chunks of incoming transfers, and keeps partial snapshots so that transfers can resume.
 
-A batch is reassembled in memory. A snapshot's chunks are written directly to their offsets in a sink, so memory
-use does not grow with the snapshot, and the received data can outlive an interrupted transfer.
+A large message (a *batch*) is reassembled in memory. A snapshot is written chunk by chunk to a `SnapshotSink`,
+which is usually a file. Memory use therefore does not grow with the size of the snapshot, and the chunks survive
+if the transfer is interrupted.
 """
 
 from __future__ import annotations
@@ -62,10 +63,10 @@ class Incoming:
 
     @property
     def ack_fields(self) -> tuple[int, int]:
-        """The `below` and `bitmap` fields for the next ACK.
+        """The `below` and `bitmap` fields for the next ACK, which report the chunks that have arrived.
 
-        Even when all chunks have arrived, these fields report the last chunk as missing. The receiver acknowledges
-        that chunk separately, after it has verified the content.
+        Once all chunks have arrived, these fields deliberately report the last chunk as missing. The receiver
+        acknowledges the last chunk in a separate ACK, after it has verified the content.
         """
         if self.is_complete:
             return self.count - 1, 0
@@ -115,7 +116,7 @@ class IncomingSnapshot(Incoming):
     def resume_from(self, kept: InterruptedSnapshot) -> None:
         """Take over the chunks that an interrupted transfer of the same snapshot had already received.
 
-        The interrupted transfer's sink replaces this transfer's own sink, which is discarded.
+        This transfer discards its own `SnapshotSink`, and continues writing to the one in `kept`.
         """
         self.sink.abort()
         self.sink, self.below, self._beyond = kept.sink, kept.below, kept.beyond
@@ -143,11 +144,11 @@ class InterruptedSnapshot:
 class UnfinishedSnapshots:
     """Tracks the snapshots that are arriving from all peers.
 
-    It also keeps the chunks of one interrupted transfer, so that a later transfer can resume the snapshot.
+    This class also keeps the chunks of one interrupted transfer, so that a later transfer can resume from them.
 
-    A malicious peer could send garbage under the digest of a genuine snapshot, and then stop. An honest transfer
-    that resumes from those chunks fails the digest check. The garbage is then discarded, so the next transfer
-    starts from scratch.
+    The kept chunks are unverified. A malicious peer could announce the digest of a genuine snapshot, send garbage,
+    and then stop. The damage is limited to one failed transfer: the transfer that resumes from the garbage fails
+    its digest check. The garbage is then discarded, and the next transfer starts from scratch.
     """
 
     __slots__ = ("_kept", "arriving")
@@ -155,7 +156,10 @@ class UnfinishedSnapshots:
     def __init__(self) -> None:
         self._kept: InterruptedSnapshot | None = None
         self.arriving: dict[IncomingSnapshot, Callable[[], None]] = {}
-        """Maps each arriving snapshot to a callback that ends the transfer without discarding the chunks."""
+        """Maps each snapshot that is being received to a callback that interrupts its transfer.
+
+        The callback keeps the chunks that have already arrived.
+        """
 
     def put(self, kept: InterruptedSnapshot) -> None:
         """Keep a partly received snapshot for resuming. Only one is kept, so any earlier one is discarded."""
@@ -165,8 +169,8 @@ class UnfinishedSnapshots:
     def take(self, digest: bytes, size: int, now: float) -> InterruptedSnapshot | None:
         """Remove and return the partial snapshot with this digest and size, or None if there is none.
 
-        If that snapshot is still arriving from another peer, that transfer is ended first, and its chunks are
-        returned.
+        Another peer might still be sending the same snapshot. In that case, interrupt that peer's transfer, and
+        return the chunks that it has delivered so far.
         """
         self.expire(now)
         for arriving, end in list(self.arriving.items()):

@@ -21,9 +21,9 @@ BATCH_SIZE_MAX = 1 << 20
 CONCURRENT_BATCHES_MAX = 4
 BATCHES_WAITING_MAX = 64
 BATCHES_WAITING_BYTES_MAX = 8 << 20
-"""The most bytes of large messages (batches) that may be queued for one peer.
+"""The maximum total size of the large messages (batches) that are queued for one peer, in bytes.
 
-Further ones are dropped, and Raft resends them later.
+A message that does not fit in the queue is dropped, and Raft resends it later.
 """
 BATCH_TIMEOUT_S = 2.0
 SNAPSHOT_SIZE_MAX = 256 << 20
@@ -129,7 +129,10 @@ class MemorySink:
         self._outcome = content if is_right else False
 
     def outcome(self) -> object:
-        """Return the content, False if its digest was wrong, or None before `finish` is called."""
+        """Return the snapshot's bytes if their digest was correct, or False if it was wrong.
+
+        Return None if `finish` has not been called yet.
+        """
         return self._outcome
 
     def abort(self) -> None:

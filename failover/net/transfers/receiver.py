@@ -1,10 +1,9 @@
-"""The receiving side of the transfers from one peer.
+"""Receives the large messages and snapshots that one peer sends in chunks.
 
-The receiver never allocates memory based on a size that the sender claims. Each chunk must belong to an open
-transfer, and its number and length must fit the size in that transfer's OPEN frame. Any other chunk is dropped and
-counted.
-
-Other libraries have had vulnerabilities in their reassembly code (CVE-2014-3506, CVE-2020-6016 to 6019).
+Reassembly code is a known source of vulnerabilities in other libraries (CVE-2014-3506, CVE-2020-6016 to 6019).
+This receiver therefore never allocates memory based on a size that the sender claims. Each chunk must belong to a
+transfer in progress. The chunk's number and length must also be consistent with the total size that the transfer's
+OPEN frame declared. Any other chunk is dropped and counted.
 """
 
 from __future__ import annotations
@@ -32,9 +31,10 @@ ACK_EVERY = 8
 ACK_EVERY_WITH_GAPS = 4
 """While chunks are missing, an ACK is sent after this many new chunks, to speed up loss recovery."""
 FINISHED_MAX = 256
-"""How many finished transfers are remembered.
+"""How many finished transfers the receiver remembers.
 
-A late chunk of such a transfer is answered with the final ACK again, and does not restart the transfer.
+If a chunk of a remembered transfer arrives late, the receiver repeats its final ACK instead of starting the
+transfer again.
 """
 VERIFY_POLL_INTERVAL_S = 0.002
 """How often the receiver polls for the result of a snapshot's digest check, in seconds."""
@@ -74,11 +74,17 @@ class Receiver:
         self._counters = counters
         self._active: dict[int, IncomingBatch | IncomingSnapshot] = {}
         self._finished: dict[int, int] = {}
-        """The chunk count of each recently finished transfer, by transfer number, or 0 if the transfer failed."""
+        """Maps the number of each recently finished transfer to its chunk count.
+
+        A count of 0 marks a transfer that failed.
+        """
         self._highest = 0
         self._received_at = -INFINITE
         self._timeout_at = INFINITE
-        """No transfer times out before this time. When the time is reached, the value is recomputed."""
+        """A lower bound on the time of the next transfer timeout.
+
+        The bound is recomputed when the clock reaches it.
+        """
         self._ack_at = INFINITE
         """A lower bound on the time when the next delayed ACK is due."""
 
@@ -137,10 +143,10 @@ class Receiver:
             self._verify(arriving, now)
 
     def _make_room(self, is_snapshot: bool) -> None:
-        """Drop the oldest incoming transfers to make room for a new one of the same kind.
+        """Make room for a new snapshot or large message by dropping the oldest transfers of that kind.
 
-        A sender never sends more than four large messages and one snapshot at a time. If a new transfer exceeds
-        that limit, the sender must have abandoned the oldest one.
+        A sender has at most four large messages and one snapshot in progress at a time. If a new transfer would
+        exceed those limits, the sender must have abandoned its oldest transfer.
         """
         same = sorted(
             each.transfer for each in self._active.values() if isinstance(each, IncomingSnapshot) == is_snapshot
@@ -225,7 +231,8 @@ class Receiver:
             self._fail(arriving, "transfer: sink failed", now)
             return
         if outcome is None:
-            # The sender is waiting for this member's digest check, so the transfer must not time out.
+            # The digest check is still running, and the sender has nothing to send until it finishes. Reset the
+            # timeout, so that the sender's silence does not abort the transfer.
             self._received_at = now
             self._acknowledge_by(arriving, now + VERIFY_POLL_INTERVAL_S)
         elif outcome is False:

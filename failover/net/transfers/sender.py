@@ -21,10 +21,10 @@ from failover.net.transfers.protocol import (
 )
 
 TAIL_LOSS_PROBES = 2
-"""How many chunks are retransmitted on a timeout, as tail loss probes (RFC 8985).
+"""How many chunks are resent when the retransmission timeout expires (tail loss probes, RFC 8985).
 
-The number is small because the chunks in flight might be delayed rather than lost. If they were lost, the ACKs for
-the probes show which chunks are missing.
+Only a few chunks are resent, because the unacknowledged chunks might just be delayed. If they really were lost,
+the ACKs for the resent chunks reveal which chunks are missing.
 """
 TIMEOUTS_UNTIL_ALL_LOST = 3
 """After this many retransmission timeouts in a row, all chunks in flight are considered lost.
@@ -93,9 +93,10 @@ class Outgoing:
         self._source = source
 
     def apply_accept(self, below: int, bitmap: int) -> bool:
-        """Record which chunks the receiver already has, according to its ACCEPT frame.
+        """Apply an ACCEPT frame, which lists the chunks that the receiver already has.
 
-        Those chunks will not be sent. Return False if the frame is invalid for a transfer of this size.
+        The listed chunks will not be sent. Return False if the frame does not fit the size of this transfer, and
+        True otherwise.
         """
         reach = _ack_end(below, bitmap)
         if reach > self.count or below >= self.count:
@@ -124,7 +125,8 @@ class Outgoing:
     def awaits_final_ack(self) -> bool:
         """Whether all chunks have been sent, and only the ACK that completes the transfer is missing.
 
-        No chunk is in flight in this state. The retransmission timer must still run, in case that ACK is lost.
+        The retransmission timer must keep running in this state, even though no chunk is in flight. Otherwise, the
+        sender would not notice if the final ACK were lost.
         """
         return self.accepted and not self.in_flight and not self.lost and self.next_new == self.count
 
@@ -150,7 +152,8 @@ class Outgoing:
 class Sender:
     """Sends large messages and snapshots to one peer, in chunks.
 
-    The `emit` callback sends the frames of one datagram. It returns False if there is no channel to the peer.
+    The sender calls `emit` with the encoded frames for each datagram. `emit` returns False if there is no channel
+    to the peer.
     """
 
     def __init__(
@@ -187,8 +190,8 @@ class Sender:
         deadline = min(self._rto_at, self._pace_at)
         for each in self._active.values():
             deadline = min(deadline, self._expires_at(each))
-            # While the pacer's timer is running, OPEN needs no timer of its own: it is resent when the pacer's
-            # timer fires.
+            # The OPEN frame must be resent until the receiver accepts the transfer. If the pacing timer is
+            # running, OPEN is resent when that timer fires. Otherwise, OPEN needs a deadline of its own.
             if not each.accepted and self._pace_at == INFINITE:
                 deadline = min(deadline, each.open_at)
         return deadline
@@ -209,10 +212,10 @@ class Sender:
         self.send_more(now)
 
     def send_snapshot(self, header: bytes, source: SnapshotSource, now: float) -> None:
-        """Start a snapshot transfer, and abort any earlier one that is still in progress.
+        """Start a snapshot transfer, and abort any earlier snapshot transfer that is still in progress.
 
-        The aborted transfer is not reported as failed, because the caller would think that the new transfer had
-        failed. The caller would then start yet another transfer, and the cycle would repeat forever.
+        The abort is deliberately not reported to the caller, who would mistake the report for a failure of the new
+        transfer. The caller would then start another transfer, which would abort the new one, and so on forever.
         """
         for each in [each for each in self._active.values() if each.is_snapshot]:
             self._emit(frames.end(each.transfer, True), now)
@@ -266,7 +269,9 @@ class Sender:
             if not is_again:
                 sample_from = max(sample_from, sent_at)
             elif now - sent_at < self.round_trip.minimum_s:
-                continue  # this ACK came too soon to be for the retransmission, so it is for the original
+                # The ACK arrived less than one round trip after the chunk was resent, so it must acknowledge the
+                # original transmission.
+                continue
             newest_at = max(newest_at, sent_at)
         if not fresh:
             return
@@ -366,9 +371,9 @@ class Sender:
                 self._counters["transfer: receiver silent"] += 1
                 self._give_up(outgoing, now)
                 if now - self._received_at >= BATCH_TIMEOUT_S:
-                    # The peer has stopped responding, so drop the queued messages too. They are stale, and waiting
-                    # for each to time out would take another half minute in total. Raft resends whatever is still
-                    # needed.
+                    # The peer has stopped responding, so also drop the messages that are still queued. They are
+                    # stale by now. Sending them and waiting for each one to time out would take another half
+                    # minute. Raft resends any message that is still needed.
                     self._counters["transfer: receiver silent"] += len(self._waiting)
                     self._drop_waiting()
         if now >= self._rto_at:
@@ -405,9 +410,9 @@ class Sender:
     def _expires_at(self, outgoing: Outgoing) -> float:
         """Return when an outgoing transfer times out.
 
-        Once the receiver has accepted this transfer, any ACK from the receiver postpones the timeout, even an ACK
-        for another transfer. The transfers share one congestion window, so this one may simply be waiting for its
-        turn.
+        Once the receiver has accepted the transfer, every ACK from the receiver postpones the timeout. That
+        includes ACKs for other transfers. All transfers share one congestion window, so a transfer that makes no
+        progress might just be waiting for its turn.
         """
         heard_at = max(outgoing.started_at, self._received_at) if outgoing.accepted else outgoing.started_at
         return heard_at + (SNAPSHOT_TIMEOUT_S if outgoing.is_snapshot else BATCH_TIMEOUT_S)
