@@ -40,7 +40,7 @@ from failover.storage.scanned_files import retry_if_locked
 log = logging.getLogger("failover")
 
 NOTE_REJOIN = "rejoin"
-"""The key of the metadata record that stores a plan to move to another branch of the cluster's history.
+"""The key of the metadata record that stores a plan to move to another branch of the history.
 
 The value is an encoded `Rejoin`. On its next start, the member clears the record and attempts the move once.
 """

@@ -84,7 +84,7 @@ class Loss:
     were committed.
     """
     accepted: LogIndex
-    """The highest log index that a host has reported to this member as committed, or `held` if that is higher.
+    """The highest commit index that a host has reported to this member, or `held` if that is higher.
 
     `held` is the last index in this member's log. Any entries after `held` and up to this index are lost.
     """

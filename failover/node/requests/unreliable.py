@@ -1,4 +1,4 @@
-"""Sends and receives unreliable messages, which bypass the log. A typical use is 60 Hz position updates.
+"""Sends and receives unreliable messages, which bypass the log. They suit 60 Hz position updates.
 
 Every message carries its sender's epoch. An epoch identifies one member's period as host. Each member derives its
 current epoch from the newest Raft term in which it has seen a leader, so the epoch never decreases.
