@@ -40,8 +40,8 @@ This keeps the time that the menu shows as "last played" up to date.
 Opener = Callable[[str | None, bool, Path | None], "tuple[SessionConfig, tuple[Command, ...]]"]
 """A function that prepares to create, join or resume a game.
 
-It takes (ticket, solo, folder to resume). It returns a `SessionConfig` and the commands that set up the lobby of a
-newly created game.
+The function takes three arguments: the ticket to join with, whether the game is a solo game, and the folder of the
+game to resume. It returns a `SessionConfig` and the commands that set up the lobby of a newly created game.
 """
 
 _EDITING: Final = ("backspace", "delete", "left", "right", "home", "end")
@@ -63,13 +63,16 @@ class Services:
 
 
 class Game:
-    """The UI state of one window: its current screen, overlays, focus, toasts and connection to a game.
+    """The state of one window's user interface.
+
+    The state includes the current screen, its overlays, the keyboard focus, the toast messages and the connection
+    to the game being played.
 
     Args:
         saved: The player's settings and resumable games.
         opener: Builds the options for creating, joining or resuming a game.
-        services: Callbacks into the window.
-        dev: Enables developer features, such as crashing the host.
+        services: Callbacks that the window provides, for example to copy text to the clipboard.
+        dev: Enables developer features, such as a button that crashes the host.
     """
 
     def __init__(self, saved: Saved, opener: Opener, services: Services, *, dev: bool = False) -> None:
@@ -303,7 +306,7 @@ class Game:
         return moved or before != self.hover
 
     def press(self, x: float, y: float) -> None:
-        """Handle a mouse click at the point (x, y), given in layout coordinates."""
+        """Handle a mouse click at (x, y), in page units (the pixels of a 1280x720 window)."""
         self.shows_focus = False
         if self._page is None:
             return
@@ -326,11 +329,11 @@ class Game:
             field.type(text)
 
     def released(self) -> None:
-        """Handle a key release: stop suppressing typed text.
+        """Handle a key release by accepting typed text again.
 
-        After a keyboard shortcut, text is suppressed so that the shortcut's character is not typed into a field.
-        The suppression cannot last until the next key press event, because macOS delivers a key's text before that
-        event.
+        After a keyboard shortcut, typed text is ignored so that the shortcut's character does not end up in a text
+        field. Waiting for the next key press to accept text again would be too late. macOS delivers a key's text
+        before the key press event, so that key's text would be lost.
         """
         self._suppress_text = False
 
@@ -339,8 +342,8 @@ class Game:
         cards = len(self.overlays)
         self._take_key(key, shift=shift, control=control)
         if len(self.overlays) > cards:
-            # The key opened an overlay. Highlight the overlay's default button, because Enter activates only a
-            # highlighted button.
+            # The key press opened an overlay. Highlight the overlay's default button, because the Enter key works
+            # only on a highlighted button.
             self.shows_focus = True
 
     def _take_key(self, key: str, *, shift: bool, control: bool) -> None:
@@ -351,7 +354,8 @@ class Game:
         elif key == "escape":
             self._escape()
         elif field is not None and key in _EDITING:
-            # Editing keys are handled by `edit`, which unlike this method is also called when a held key repeats.
+            # Leave editing keys to the `edit` method. That method also receives the auto-repeats of a held key,
+            # which this method does not.
             pass
         elif field is not None and key == "enter":
             self.top.enter(self.focus)
@@ -366,7 +370,7 @@ class Game:
             self._move_focus(-1 if key == "up" else 1)
 
     def _command(self, key: str) -> bool:
-        """Handle a keyboard shortcut while no field has focus, and return True if the key was used."""
+        """Handle a key press while no text field has focus. Return True if the key triggered an action."""
         focused = self.shows_focus and self._page is not None and self._page.box_of(self.focus) is not None
         if self.top.key(key):
             return True

@@ -32,15 +32,15 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
     """A `pyglet.window.Window` with X11 input method support. Other platforms are unaffected."""
 
     _is_typing: bool | None = None
-    """True if the input method is enabled, and False if it is disabled.
+    """True if the input method is enabled, False if it is disabled, and None if that is unknown.
 
-    None if the state is unknown. The next call to `set_text_input` then sets it again.
+    If the value is None, the next call to `set_text_input` always enables or disables the input method.
     """
     _built_in: Any = None
-    """The input context of Xlib's built-in input method.
+    """The X input context for Xlib's built-in input method.
 
-    The window falls back to this context if the user's input method is unavailable. pyglet's `_x_ic` attribute
-    therefore always holds a valid context.
+    The window falls back to this context if the user's own input method, such as IBus, is unavailable. The
+    fallback ensures that the context that pyglet uses (`_x_ic`) is always valid.
     """
     _destroy_callback: Any = None
 
@@ -53,7 +53,10 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
                 (xlib.XSetICFocus if wanted else xlib.XUnsetICFocus)(context)
 
     def on_activate(self) -> None:
-        """Forget whether the input method is enabled, because pyglet changes that state on activation."""
+        """Mark the input method's state as unknown when the window gains focus.
+
+        pyglet enables the input method on the same event, so the state that this class recorded may be wrong.
+        """
         self._is_typing = None
 
     def _create(self) -> None:
@@ -103,9 +106,9 @@ class TypingWindow(pyglet.window.Window):  # type: ignore[misc]
         with keycode 0.
         """
         xlib, letters, symbol = _xlib(), ctypes.create_string_buffer(TEXT_SIZE_MAX), ctypes.c_ulong()
-        # The input method is attached to the view, which is pyglet's child window. While the mouse pointer is
-        # outside the window, key events arrive at the parent window instead. Pass the view explicitly, so that the
-        # input method receives those events too.
+        # The input method is attached to `_view`, a child window that pyglet creates. While the mouse pointer is
+        # outside the window, X11 sends key events to the parent window instead. Passing `_view` here lets the
+        # input method receive the parent's key events too.
         if xlib.XFilterEvent(event, self._view):
             return None, None
         if event.type == xlib.KeyPress and self._x_ic:

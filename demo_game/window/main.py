@@ -76,7 +76,7 @@ class WindowOptions:
     opener: Opener
     saved: Saved
     first: Callable[[Game], None]
-    """A function that is called at startup and can open the first screen. The default screen is the menu."""
+    """A function that is called at startup to open the first screen. If it opens none, the menu is shown."""
     size: tuple[int, int] = SIZE
     sound: bool = True
     dev: bool = False
@@ -157,8 +157,11 @@ class GameWindow(TypingWindow):
     def on_poll_timer(self, _: float) -> None:
         """Handle a tick of the periodic timer.
 
-        A pending request to close the window or to toggle full screen comes first. If there is no such request,
-        check the game for changes.
+        Each tick does the first of the following that applies:
+
+        - It closes the window, if that was requested.
+        - It enters or leaves full-screen mode, if the player changed that setting.
+        - It checks the game for changes.
         """
         if self._close_requested:
             self._close_requested = False
@@ -166,9 +169,9 @@ class GameWindow(TypingWindow):
         elif self.context is None:
             return  # the window has been closed
         elif self.game.saved.settings.fullscreen != self.fullscreen:
-            # Toggle full screen here rather than in the key handler. On X11, toggling creates a new window. If
-            # that happened while the key was down, the new window would miss the key's release. It would then
-            # mistake the next press of that key for an auto-repeat.
+            # Toggle full screen here rather than in the key handler. On X11, toggling creates a new window. In the
+            # key handler, the key is still held down, and the new window would miss its release. The window would
+            # then mistake the next press of that key for an auto-repeat.
             self._change_fullscreen()
             getattr(self, "pressed_keys", set()).clear()
         elif self.poll() or (self._shots is not None and self._shots.wanted()):
@@ -252,7 +255,7 @@ class GameWindow(TypingWindow):
         self._show()
 
     def _point(self, x: float, y: float) -> tuple[float, float]:
-        """Convert a mouse position from window coordinates to the layout coordinates that `Page` uses."""
+        """Convert a mouse position to page units (the pixels of a 1280x720 window, with y pointing down)."""
         ratio, scale = self.get_framebuffer_size()[0] / max(1, self.get_size()[0]), self._painter.scale
         return x * ratio / scale, (self.get_size()[1] - y) * ratio / scale
 
@@ -346,8 +349,9 @@ class GameWindow(TypingWindow):
 
     def on_key_release(self, symbol: int | None, modifiers: int) -> None:
         self.game.released()
-        # A key pressed as Shift+Tab may be released as plain Tab. pyglet would then consider Shift+Tab still held,
-        # and treat the next press as an auto-repeat.
+        # pyglet may report a press of Shift+Tab, but then a release of plain Tab. pyglet would then consider
+        # Shift+Tab still held down, and treat the next Shift+Tab as an auto-repeat. Mark Shift+Tab as released
+        # too.
         if symbol == keys.TAB:
             getattr(self, "pressed_keys", set()).discard(_SHIFTED_TAB)
 
@@ -406,8 +410,8 @@ def run(options: WindowOptions) -> None:
     if settings.fullscreen:
         window.set_fullscreen(True)
     try:
-        # With an interval of None, pyglet redraws only on demand rather than at 60 Hz. Do not pass None on macOS:
-        # on some Macs, pyglet builds a timer from the interval, and with None that timer fires continuously.
+        # The argument is the redraw interval. None makes pyglet redraw only on demand rather than at 60 Hz. Do not
+        # pass None on macOS: on some Macs, pyglet would create a timer that fires continuously.
         pyglet.app.run(FRAME_S if sys.platform == "darwin" else None)
     finally:
         window.game.close()

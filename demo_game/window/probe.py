@@ -26,10 +26,12 @@ ANSWERS_KEPT = 50
 
 
 class Probe:
-    """Writes one window's latest frame and its input latencies to a file that tests can read.
+    """Writes a description of a window's latest frame to a file that tests can read.
+
+    The file also lists how long the window took to respond to recent key presses and clicks.
 
     Args:
-        path: The JSON file that describes the latest frame.
+        path: The JSON file to write.
     """
 
     def __init__(self, path: Path) -> None:
@@ -82,7 +84,7 @@ class Probe:
 
 
 def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:
-    """Return the parts of the game state and the map display that tests inspect."""
+    """Return the values that tests check, taken from the game state and from the map on screen."""
     table, now = link.table, game.now()
     position = table.position
     banner = link.host_changes.banner(now, table)

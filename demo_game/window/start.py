@@ -93,10 +93,10 @@ def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: s
 
     Args:
         display: The display options.
-        first: What to open first.
-        table: A function that is called when the first game is opened. It returns a `SessionConfig` and the
-            commands that set up the first game's lobby. Every game uses a copy of that `SessionConfig`, with the
-            ticket and folder that the player chose in the menu.
+        first: The options that select the first screen or game to open.
+        table: A function that returns a `SessionConfig` and the commands that set up the first game's lobby. It is
+            called once, when the first game is opened. The `SessionConfig` is the template for all games. Each
+            game uses a copy, with the ticket and folder that the player chose in the menu.
         named: The player's name from the command line, or None to use the saved name.
     """
     try:
@@ -151,8 +151,8 @@ class _Opener:
         setup_commands: tuple[Command, ...] = ()
         if self._template is None:
             self._template, setup_commands = self._table()
-        # Create a new data folder only if the initial one already holds a game. Otherwise, every failed attempt to
-        # join would leave another folder behind.
+        # Reuse the initial data folder unless it already holds a game. If a new folder were created every time,
+        # each failed attempt to join would leave an unused folder behind.
         first = self._template.data
         data = folder or (new_data_folder(self._named) if has_game(first) else first)
         creates = ticket is None and folder is None

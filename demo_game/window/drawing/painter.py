@@ -114,7 +114,8 @@ class Painter:
                 colors=("Bn", mesh.inks),
             )
         _, height, scale = self._size
-        # `fonts.load` attaches fallback fonts to the font. Call it first, so that the label can use the fallbacks.
+        # Load the font before creating the label, because `fonts.load` also sets up the fallback fonts that the
+        # label may need.
         fonts.load(item.size * scale, item.bold)
         return pyglet.text.Label(
             displayed(item.text),

@@ -50,10 +50,13 @@ def save(path: Path) -> None:
 
 
 def png(width: int, height: int, pixels: bytes) -> bytes:
-    """Encode an image as PNG (ISO 15948): signature, header, one compressed data chunk and end chunk.
+    """Encode an image as a PNG file (ISO 15948).
 
-    This replaces pyglet's own encoder, which would freeze the window for seconds. The alpha channel is dropped,
-    because blending leaves partly transparent pixels that look opaque on screen but would show in the file.
+    The file consists of the signature, the header, one compressed data chunk and the end chunk. pyglet's own
+    encoder is not used, because it would freeze the window for seconds.
+
+    The alpha channel is dropped. Blending leaves some pixels with an alpha value below 255. Those pixels look
+    opaque on screen, but would be partly transparent in the file.
 
     Args:
         width: The image width in pixels.

@@ -5,7 +5,8 @@ The functions are pure and cached, so two calls with the same arguments return t
 Lengths are in page units. One page unit is one pixel when the window measures 1280x720. The y axis points down.
 Colors include an alpha value from 0 to 255.
 
-The window has no multisampling, so each edge is antialiased by fading it out over about one pixel (`FEATHER`).
+The window does not use OpenGL's multisample antialiasing. Instead, each shape has a soft edge that fades to
+transparent. `FEATHER` is the width of that edge, about one pixel.
 """
 
 from __future__ import annotations
@@ -29,8 +30,8 @@ Ink = tuple[int, int, int, int]
 class Mesh:
     """A list of colored triangles.
 
-    Meshes compare by identity. That is sufficient because the functions that build them are cached, so the same
-    arguments return the same object.
+    Meshes are compared by identity, not by content. Identity is enough because the functions that build meshes are
+    cached: building the same shape twice returns the same `Mesh` object.
     """
 
     __slots__ = ("inks", "points")

@@ -1,8 +1,12 @@
 """Chooses the size of windows on high-DPI displays.
 
-With `dpi_scaling="real"`, pyglet treats sizes as physical pixels. On a Retina display, a window then appears at
-half its intended width and height. With `dpi_scaling="scaled"`, the window is scaled like those of other
-applications. X11 has no common scaling convention, so "real" is used there.
+pyglet's `dpi_scaling` option determines how a window's size is interpreted:
+
+- "real" treats the size as physical pixels. On a Retina display, the window then appears at half its intended
+  width and height.
+- "scaled" applies the system's display scaling, as other applications do.
+
+On X11, the game uses "real", because X11 desktops have no common convention for display scaling.
 """
 
 from __future__ import annotations

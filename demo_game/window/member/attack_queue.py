@@ -42,9 +42,9 @@ class AttackQueue(Observer):
         self._ends: deque[NewDice] = deque(maxlen=ATTACKS_MAX)
 
     def applied(self, entry: Applied) -> None:
-        """Queue any attack or reinforcements that resulted from a log entry.
+        """If an applied log entry caused an attack or added reinforcement dice, queue that for animation.
 
-        If the entry changed the game state in any way, also wake the window.
+        Also wake the window if the entry changed the game state in any way.
         """
         before, after = entry.before, entry.after
         if after.battle is not None and after.battle is not before.battle:

@@ -23,7 +23,10 @@ class Browser:
     def __init__(self, wake: Callable[[], None]) -> None:
         self.games: tuple[failover.ListedGame, ...] = ()
         self.error = ""
-        """The error from the last search, such as having no network, or "" if the search succeeded."""
+        """The error message if the latest search for games failed, or "" if the search succeeded.
+
+        A search fails if the computer has no network connection, for example.
+        """
         self._wake = wake
         self._ended = threading.Event()
         self._thread: threading.Thread | None = None

@@ -1,7 +1,9 @@
-"""Tracks the host migrations that this member observes, and the banners that announce them.
+"""Tracks the host migrations that this member observes, and builds the banners that announce them.
 
-The record of a migration includes its duration. It also shows whether the next attack will roll the same dice as
-it would have under the old host. This module does not read a clock: callers pass in the current time.
+For each migration, the module records how long it took. The module also checks that the migration did not change
+the dice that the next attack will roll.
+
+This module does not read a clock: callers pass in the current time.
 """
 
 from __future__ import annotations
@@ -28,7 +30,10 @@ class Banner:
     tone: str
     """The banner's style: `silent` (amber), `moved` (green) or `alone` (red)."""
     message: str
-    """A format string with a `{}` for each of `names`. If space is tight, only the names are shortened."""
+    """The banner's text, as a format string with one `{}` placeholder for each item in `names`.
+
+    The names are kept separate so that they can be shortened if the text does not fit.
+    """
     names: tuple[str, ...] = ()
     actions: tuple[tuple[str, str], ...] = ()
     """The banner's buttons, as (action name, label) pairs."""
@@ -52,14 +57,17 @@ class HostChange:
     silence_ms: float
     election_ms: float
     first_commit_ms: float | None
-    """Milliseconds from the new host's first log entry until this member applied that host's first game command.
+    """Milliseconds until the first game command under the new host, or None if there has been none yet.
 
-    None until this member has applied that command.
+    The time starts at the new host's first log entry, and ends when this member applies the command.
     """
     seal_before: bytes
-    """A short hash of the dice that the next attack will roll, taken just before the migration."""
+    """A short hash of the next attack's dice, taken just before the migration.
+
+    The dice are determined by the game's random seed, so they can be hashed before the attack is made.
+    """
     seal_after: bytes
-    """A short hash of the same attack's dice as `seal_before`, taken after the migration.
+    """The hash in `seal_before`, computed again for the same attack after the migration.
 
     Empty if no game is running, or if the new host's first command has not been applied yet.
     """
@@ -74,7 +82,10 @@ class HostChange:
 
     @property
     def seals(self) -> tuple[bytes, bytes]:
-        """Two short hashes of the next attack's dice, taken before and after the migration."""
+        """The hash of the next attack's dice before the migration, and the same hash after it.
+
+        If the two hashes are equal, the migration did not change the dice.
+        """
         return self.seal_before, self.seal_after
 
     @property
@@ -92,9 +103,9 @@ class HostChanges:
         self.recent: deque[HostChange] = deque(maxlen=MIGRATIONS_MAX)
         self.quorum: failover.QuorumLost | None = None
         self.note = ""
-        """The text of a warning that does not expire, for example that the members' game states differ.
+        """The text of a permanent warning, such as a warning that the members' game states differ.
 
-        The warning is shown whenever there is no other banner.
+        The warning is shown as a banner whenever no other banner is showing.
         """
         self._silent_since: float | None = None
         self._shown_until = 0.0
@@ -109,9 +120,9 @@ class HostChanges:
         self._last_host = b""
         """The ID of the host from the most recent `HostChanged` event."""
         self._draw = (0, 0)
-        """The (turn, attack number) of the attack that was next when the latest migration happened.
+        """Identifies the first attack after the latest host migration, as (turn, attack number).
 
-        The hash of this attack's dice is compared before and after the migration.
+        To check that the migration did not change this attack's dice, they are hashed before and after it.
         """
 
     def record_names(self, members: Sequence[failover.MemberStatus]) -> None:
@@ -119,7 +130,11 @@ class HostChanges:
         self._names = {each.member: each.name for each in members}
 
     def name_of(self, member: bytes, table: Table) -> str:
-        """Return a member's display name: its player's name if it has a seat, or else its name in the cluster."""
+        """Return the name to display for a member.
+
+        If the member has a seat, this is the name of the player in that seat. Otherwise, it is the name with which
+        the member joined the cluster.
+        """
         name = table.name_of(member)
         return self._names.get(member, name) if name == member.hex()[:8] else name
 
@@ -142,8 +157,8 @@ class HostChanges:
 
     def _on_host_changed(self, event: failover.HostChanged, table: Table, now: float) -> None:
         self.quorum = None
-        # To identify the old host, prefer the previous `HostChanged` event to the game state. A host that lasted
-        # only briefly may never have been recorded in the game state.
+        # Take the old host from the previous `HostChanged` event, if there was one. The game state is only a
+        # fallback, because a host that failed quickly may never have been recorded there.
         old = self._last_host or self._last.host
         source = self.name_of(old, self._last) if old else "The host"
         change = HostChange(
@@ -161,9 +176,8 @@ class HostChanges:
             new_host=event.host,
         )
         if self._last.position is not None:
-            # Remember which attack is next, so that the hash taken after the migration covers the same attack's
-            # dice. By then another attack may be next, because the new host can apply an attack that was in
-            # flight.
+            # Remember which attack is next. Its dice are hashed again after the migration, for comparison. By
+            # then, the new host may have applied this attack, so the game state alone would point to a later one.
             self._draw = self._last.position.turn, self._last.position.attacks
         self.recent.append(change)
         self._awaiting_first_command, self._shown_until = True, now + BANNER_S
@@ -171,16 +185,16 @@ class HostChanges:
     def on_table(self, table: Table, now: float) -> None:
         """Record the latest game state.
 
-        If this is the first state from a new host, also complete the record of the latest migration. The record
-        then gets the time until the first command and the new hash of the next attack's dice.
+        The first state from a new host completes the record of the latest migration. Two values are added to the
+        record: the time until the new host's first command, and a second hash of the next attack's dice.
         """
         if self._awaiting_first_command and table.hosts > self._last.hosts:
             self._awaiting_first_command = False
             change = replace(
                 self.recent[-1],
                 target=self.name_of(table.host, table),
-                # Update the new host, because another migration may have happened before the first command was
-                # applied.
+                # Take the new host from the game state. The host may have changed a second time before any command
+                # was applied.
                 new_host=table.host,
                 first_commit_ms=(now - self.recent[-1].at) * 1_000,
                 seal_after=_sealed(table, self._draw),
@@ -193,7 +207,7 @@ class HostChanges:
         self._last = table
 
     def set_has_host(self, known: bool, now: float) -> None:
-        """Record whether this member currently knows of a host."""
+        """Record whether the cluster currently has a host, as far as this member knows."""
         if known:
             self._silent_since = None
         elif self._silent_since is None:

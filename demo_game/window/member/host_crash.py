@@ -6,7 +6,10 @@ import os
 import signal
 
 CRASH = b"p"
-"""Body of the unreliable message that asks the host to crash. Only a host started with `--dev` obeys."""
+"""The message that asks the host to crash, for testing. It is sent with `send_unreliable`.
+
+The host ignores the message unless it was started with `--dev`.
+"""
 
 
 def crash() -> None:

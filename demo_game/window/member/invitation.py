@@ -16,14 +16,14 @@ RENEW_S = 60.0
 
 
 class Invitation:
-    """The ticket and short code that one window has issued, with which other players can join.
+    """The ticket and short code that this window has issued so that other players can join.
 
-    A short code works only while the member that issued it is connected. Players may already have shared the first
-    host's code, so that code stays valid until the lobby ends, even after a host migration. A later host issues a
-    new code only after all earlier hosts have disconnected.
+    A short code works only while the member that issued it is connected. A host migration in the lobby does not
+    replace the code, because players may already have shared it. The new host issues a code of its own only after
+    all earlier hosts have disconnected.
 
     Args:
-        name: The player's name, which is used in the title of the game's listing on the local network.
+        name: The player's name. It appears in the title under which the game is listed on the local network.
         journal: Records the ticket and code, for tests.
         watched: A function that takes a future, arranges for the window to wake when the future completes, and
             returns the same future.
@@ -43,12 +43,12 @@ class Invitation:
         self._is_revoked = False
         """True if the ticket and code have been revoked and need replacing."""
         self._invites_to_close: set[bytes] = set()
-        """The IDs of the lobby's invites that still have to be closed because the game has started.
+        """The IDs of invites that were issued in the lobby, and must be closed now that the game has started.
 
-        The game leaves closing them to the host, so this member keeps the IDs in case it becomes the host.
+        Only the host closes these invites. Every other member keeps the IDs in case it becomes the host.
         """
         self._lobby_hosts: set[failover.MemberId] = set()
-        """The members that have been the host during this lobby and are still connected."""
+        """The current and former hosts of this lobby, excluding any that have disconnected."""
 
     def request(self, member: failover.MemberThread, table: Table) -> None:
         """Ask `member`, the window's own cluster member, to issue a new ticket and short code."""
@@ -59,7 +59,7 @@ class Invitation:
         self._coded = self._watched(code)
 
     def close(self, member: failover.MemberThread) -> None:
-        """Close the short code, which also removes the game from the local network's list."""
+        """Invalidate the short code, and stop advertising the game on the local network."""
         if self.code:
             member.close_short_code()
             self.code = ""
@@ -74,10 +74,11 @@ class Invitation:
     def poll(
         self, member: failover.MemberThread, table: Table, status: failover.Status | None, *, solo: bool
     ) -> None:
-        """Keep the ticket and short code up to date. Call this regularly.
+        """Keep the ticket and short code up to date. Call this method regularly.
 
-        Each call picks up any newly issued ticket or code. While the game is in the lobby, it renews the short
-        code before the code expires. It also updates the seat count in the game's listing on the local network.
+        Each call stores the ticket or code if a request for one has completed. In the lobby, the method also
+        renews the short code before it expires. Finally, it updates the seat count that is advertised on the local
+        network.
         """
         self._collect_results()
         self._end_lobby(member, table)
@@ -95,9 +96,9 @@ class Invitation:
             member.relist(self._titled)
 
     def _end_lobby(self, member: failover.MemberThread, table: Table) -> None:
-        """When the game starts, close the invites that were issued in the lobby.
+        """Invalidate the lobby's invites once the game has started.
 
-        Invites that are issued later, during the game, stay valid.
+        An invite that is issued during the game is not affected.
         """
         if table.phase is Phase.PLAY and self._phase in (Phase.LOBBY, Phase.REVEAL):
             self.ticket = ""

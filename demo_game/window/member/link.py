@@ -47,12 +47,12 @@ class Link:
 
     Args:
         opening: The options for creating, joining or resuming the game.
-        wake: Called from any thread when `poll` has work to do.
+        wake: A function that the link calls when `poll` has work to do. The call can come from any thread.
         setup_commands: Commands that set up the lobby of a newly created game.
-        solo: True for a game against bots, which starts automatically and creates no invites.
-        dev: True to let other players crash this process while it is the host.
-        after: Earlier links that are still closing. The new link waits for them before it opens its member,
-            because they may still be using the same storage file or port.
+        solo: True for a game against bots. Such a game starts automatically and creates no invites.
+        dev: True to let other players crash this process while it is the host, for testing.
+        after: Earlier links that are still closing. They may still be using the same storage file or port, so this
+            link opens its member only after they have closed.
         clock: Returns the current time in seconds.
     """
 
@@ -193,8 +193,8 @@ class Link:
         self.is_closed = True
 
         def work() -> None:
-            # Leaving fails if this is the cluster's last member or if the other members are unreachable. Ignore
-            # the failure, because the member must be closed in any case.
+            # `leave` fails if this is the cluster's last member, or if the other members are unreachable. Ignore
+            # the error and close the member anyway.
             with suppress(failover.FailoverError, TimeoutError):
                 member.leave().result(timeout=8.0)
             member.close()
@@ -203,7 +203,7 @@ class Link:
         self._in_thread(work)
 
     def join(self, at_most_s: float = 10.0) -> None:
-        """Block until the background threads have finished, for up to `at_most_s` seconds."""
+        """Block until the background threads have finished or `at_most_s` seconds have passed."""
         deadline = time.monotonic() + at_most_s
         for thread in self._threads:
             thread.join(max(0.0, deadline - time.monotonic()))
@@ -217,7 +217,7 @@ class Link:
 
     @property
     def agreement(self) -> Agreement:
-        """The object that compares this member's state digests with those of the other members."""
+        """The object that checks whether all members have the same game state, by comparing hashes."""
         return self._status_poll.agreement
 
     @property
@@ -238,7 +238,7 @@ class Link:
 
     @property
     def me(self) -> bytes:
-        """This member's ID, or empty while the member is not open."""
+        """This member's ID, or `b""` if the member is not open."""
         return self._member.id if self._member is not None else b""
 
     @property
@@ -264,8 +264,9 @@ class Link:
     def used_ms(self, now: float) -> int:
         """Return how many milliseconds of the current turn have passed, for display on the turn timer.
 
-        The result is the time recorded in the game state, plus the local time since this member received that
-        record. The game does not count time while there is no host, so the result does not grow then either.
+        The game state records the elapsed time only at intervals. This method adds the time that has passed
+        locally since the latest recorded value arrived. While there is no host, the turn timer is paused and the
+        result does not increase.
         """
         clock = self.table.clock
         key = (clock.epoch, clock.used_ms, clock.mark_ms)
@@ -277,7 +278,7 @@ class Link:
         return clock.used_ms + int((now - self._mark[3]) * 1_000)
 
     def battles(self) -> list[Table]:
-        """Return one game state for each new attack since the previous call: the state after that attack."""
+        """Return the attacks made since the previous call, each as the game state after the attack."""
         return self._attacks.pop_attacks()
 
     def new_dice(self) -> list[NewDice]:
@@ -299,8 +300,8 @@ class Link:
     def ready(self) -> Command:
         """Return the command that marks this player as ready.
 
-        Each player contributes a secret random value to the seed for the dice. The command includes the hash of
-        this player's value.
+        The random seed for the dice is built from one secret value per player. The command includes the hash of
+        this player's secret value, so that the player cannot change the value later.
         """
         assert self._player is not None
         return self._player.ready(self.table)
@@ -337,14 +338,14 @@ class Link:
     def late_ticket(self) -> Future[str] | None:
         """Request a single-use ticket, for example to add a witness.
 
-        The ticket can be requested in the lobby or after the game has started.
+        This method works even after the game has started.
         """
         if self._member is None or self.is_closed:
             return None
         return self._wake_when_done(self._member.invite(expires_s=CODE_VALID_S))
 
     def loss(self) -> Future[failover.Loss] | None:
-        """Request a report of the commands that would be lost if this member continued alone now."""
+        """Request a report of the commands that would be lost by calling `continue_alone` now."""
         return (
             self._wake_when_done(self._member.loss()) if self._member is not None and not self.is_closed else None
         )
@@ -396,8 +397,8 @@ class Link:
         if self._member is None or self.is_closed:
             return bool(self.error)
         changed = False
-        # Read the game state before polling for events. This ensures that every event that led to this state has
-        # been handled by the time the state is processed below.
+        # Read the game state first and the events second. The events then include every event that led to this
+        # state, so they are all handled before the state is processed below.
         table = self.table
         for event in self._member.poll():
             self._on_event(event, now)
@@ -438,7 +439,7 @@ class Link:
                 pass
 
     def _reopen(self) -> None:
-        """Close and reopen the member, so that it rejoins a game that has continued in its absence."""
+        """Close and reopen the member, to rejoin a game that the other players continued without it."""
         member, self._member = self._member, None
         self.opening = replace(self.opening, create=False, ticket=None)
         self.host_changes, self._requests = HostChanges(), Requests(self.opening.journal, self._wake)
@@ -457,7 +458,11 @@ class Link:
         self._in_thread(work)
 
     def _unreliable_messages(self, member: failover.MemberThread, now: float) -> None:
-        """Handle the unreliable messages from other members: hashes of their game states, and crash requests."""
+        """Handle the messages that other members sent with `send_unreliable`.
+
+        A message contains either a hash of the sender's game state, or a request that the host crash for testing
+        (`--dev`).
+        """
         for message in member.poll_unreliable():
             if message.body == CRASH and self._dev and self.is_host:
                 crash()
@@ -492,7 +497,8 @@ class Link:
         if self._setup_commands and self.place >= 0:
             setup_commands, self._setup_commands = self._setup_commands, ()
             # Send the setup commands only in a new game, because a resumed game keeps its settings. `table.hosts`
-            # counts the hosts that the game has had, so it is 1 only in a new game.
+            # increases every time a member becomes the host, including on resume. A value of 1 therefore means a
+            # new game.
             for setup_command in setup_commands if table.hosts == 1 else ():
                 self.ask(setup_command, quiet=True)
         command = None

@@ -1,4 +1,8 @@
-"""Tracks in-flight requests, picks the commands that need no player input, and formats errors."""
+"""Sends commands to the host and tracks them until their replies arrive.
+
+This module also formats error messages, and decides which commands the window sends automatically, such as the
+request for a seat.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,7 @@ class Pending:
 
 
 class Requests:
-    """Sends one window's commands and tracks them until their replies arrive."""
+    """Sends commands to the host, and tracks each command until its reply arrives."""
 
     def __init__(self, journal: Journal, wake: Callable[[], None]) -> None:
         self._journal, self._wake = journal, wake
@@ -57,7 +61,11 @@ class Requests:
         return next((time.monotonic() - p.asked_at for p in self._pending if not p.quiet), 0.0)
 
     def ask(self, member: failover.MemberThread, command: Command, then: Then | None, *, quiet: bool) -> None:
-        """Send a command."""
+        """Send a command to the host.
+
+        If `then` is not None, it is called with the reply. If the command fails or is refused, the player is shown
+        the reason, unless `quiet` is True.
+        """
         order = Order(command, 0, secrets.randbits(48))
         body = encode_order(order)
         future = member.request(body)
@@ -65,9 +73,9 @@ class Requests:
         future.add_done_callback(lambda _: self._wake())
 
     def collect_replies(self) -> list[str] | None:
-        """Process finished requests, and return the resulting messages for the player.
+        """Handle the requests that have finished, and return any messages to show to the player.
 
-        Returns None if no request has finished.
+        The result is None if no request has finished, and an empty list if there is nothing to show.
         """
         done = [pending for pending in self._pending if pending.future.done()]
         if not done:

@@ -62,11 +62,14 @@ class SavedGame:
     solo: bool = False
     """True for a solo game against bots, which creates no invites when it is resumed."""
     people: tuple[str, ...] = ()
-    """The names of the other human players, sorted so that they do not depend on the changing turn order."""
+    """The names of the other human players.
+
+    The names are sorted alphabetically, so that the list stays the same when the turn order changes.
+    """
 
     @property
     def is_running(self) -> bool:
-        """True if the game was in progress, rather than in the lobby or finished."""
+        """True if the game was in progress when it was saved. False if it had not started or was over."""
         return self.words.startswith("round ")
 
 
@@ -118,7 +121,10 @@ class Saved:
         self.write("settings.json", asdict(self.settings))
 
     def games(self) -> list[SavedGame]:
-        """Return the resumable games, newest first, with games in progress ahead of all other games."""
+        """Return the resumable games.
+
+        Games in progress come first, followed by all other games. Each of the two groups is sorted newest first.
+        """
         read = self.read("games.json")
         found = []
         for each in read if isinstance(read, list) else []:

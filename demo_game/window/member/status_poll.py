@@ -16,7 +16,7 @@ STATUS_S = 0.25
 
 
 class StatusPoll:
-    """Holds the latest status of the window's member, and tracks whether all members have the same game state."""
+    """Polls the status of this window's cluster member, and checks that all members' game states match."""
 
     def __init__(self) -> None:
         self.status: failover.Status | None = None
@@ -27,7 +27,7 @@ class StatusPoll:
         self._last_summary: object = None
 
     def forget(self) -> None:
-        """Discard the pending status request. Call this when the window's member is closed and reopened."""
+        """Discard the pending status request. Call this method when the cluster member is reopened."""
         self._asked = None
 
     def poll(
@@ -37,9 +37,10 @@ class StatusPoll:
         now: float,
         watched: Callable[[Future[Any]], Any],
     ) -> bool:
-        """Refresh the member's status and broadcast its state digest, each when due.
+        """Perform two periodic tasks: refresh the member's status, and broadcast a hash of its game state.
 
-        Returns True if anything that the window displays has changed.
+        Each task runs only if its interval has elapsed. Returns True if anything that the window displays has
+        changed.
         """
         if self._asked is not None and self._asked.done():
             if self._asked.exception() is None:

@@ -51,9 +51,10 @@ def role_of(member: failover.MemberStatus) -> str:
 
 
 def network_problem(status: failover.Status) -> tuple[str, tuple[str, ...]]:
-    """Describe the current network problem as (format string, names to fill in).
+    """Return a short description of the current network problem, such as "{} is offline".
 
-    The format string is "" if there is no problem.
+    The result is a format string and the member names for its `{}` placeholders. The format string is "" if there
+    is no problem.
     """
     gone = tuple(member.name for member in status.members if not member.is_connected)
     if status.storage_error:

@@ -40,7 +40,7 @@ def advice(table: Table, place: int, learned: int, *, has_chosen: bool) -> Advic
     Args:
         table: The current game state.
         place: The player's seat index, or -1 for a spectator.
-        learned: The player's progress through the tips, from `Settings.learned`.
+        learned: How far the player has progressed through the hints for beginners (`Settings.learned`).
         has_chosen: True if the player has selected a territory to attack from.
     """
     if place < 0 or table.position is None or table.seats[place].standing is not Standing.PLAYING:

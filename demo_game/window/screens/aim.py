@@ -16,13 +16,13 @@ _DIRECTIONS = {"left": (-1.0, 0.0), "right": (1.0, 0.0), "up": (0.0, -1.0), "dow
 
 @dataclass(slots=True)
 class Aim:
-    """The territories that are selected, under the keyboard cursor and under the mouse pointer.
+    """Tracks which territory is selected, and where the keyboard cursor and the mouse pointer are.
 
-    Each field is a territory index, or `SEA` if there is no such territory.
+    Each field is a territory index. The special value `SEA` means no territory.
     """
 
     chosen: int = SEA
-    """The player's territory that is selected to attack from."""
+    """The territory that the player has selected to attack from."""
     cursor: int = SEA
     """The territory under the keyboard cursor."""
     pointed: int = SEA
@@ -41,8 +41,10 @@ class Aim:
     def press(self, position: Position, territory: int) -> rules.Attack | str:
         """Handle a click on a territory.
 
-        Returns the attack that the click makes, an error message for the player, or "" if only the selection
-        changed.
+        Returns:
+            An `Attack` if the player clicked a valid target.
+            An error message for the player if the click is not allowed.
+            An empty string if the click only selected or deselected a territory.
         """
         own = position.owners[territory] == position.seat
         if self.chosen == territory:

@@ -49,12 +49,14 @@ class AttackAnimation:
         self._waiting.extend(tables)
 
     def shown(self, table: Table, now: float, each_s: float) -> ShownPosition | None:
-        """Advance the animation and return what to draw, or None if there is no game.
+        """Advance the animation, and return the position and attack to draw.
+
+        Returns None if the game has not started.
 
         Args:
             table: The current game state.
             now: The current time in seconds.
-            each_s: Seconds per attack, or 0 to turn animation off.
+            each_s: The duration of one attack's animation in seconds, or 0 to turn animation off.
         """
         if table.position is None:
             self._waiting.clear()

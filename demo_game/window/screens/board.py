@@ -68,9 +68,10 @@ class Board(Screen):
         self._over_shown = self._is_noted = False
         self._tables: tuple[Table | None, int] = (None, -1)
         self._pending_capture: tuple[int, int, int] | None = None
-        """The capture from the player's latest attack, as (turn, step within the turn, territory), or None.
+        """The territory that the player just captured and that has yet to be selected, or None.
 
-        The board selects the captured territory as soon as this member has applied the attack.
+        The tuple is (turn, step within the turn, territory), where the turn and step identify the attack. The
+        board selects the territory as soon as this member has applied that attack.
         """
         self._deferred_input: tuple[float, Callable[[], None]] | None = None
         self.fields = {"chat": Field(length_max=200)}
@@ -132,12 +133,11 @@ class Board(Screen):
             dice_strip(page, strip, table, shown, place=link.place, waits=waits is not None, rolls=rolls)
         end_button(page, Box(foot.right - 204, foot.y, 204, foot.height), link, shown.position, mine=mine)
         self._side.draw(page, side, shown.position, self.fields["chat"])
-        # When the quorum is lost, the banner needs more space. It then extends over the label that shows whose
+        # The banner for a lost quorum needs more space than the others. Let it cover the label that shows whose
         # turn it is.
         left = 24 if link.host_changes.quorum is not None else 290
         above = Box(left, 34, side.x - 24 - left, 46)
-        # `advice` gives no hints to a spectator (-1). Pass that value during autoplay, which needs no hints
-        # either.
+        # Autoplay needs no hints. To turn them off, pass the seat index of a spectator, which is -1.
         reader = link.place if link.opening.plays is None else -1
         given = advice(table, reader, settings.learned, has_chosen=self._aim.chosen != SEA)
         if not banner(page, self._context, above) and given is not None:
@@ -229,7 +229,10 @@ class Board(Screen):
         link.ask(attack, lambda reply: self._on_attack_reply(attack, reply))
 
     def _on_attack_reply(self, attack: Attack, reply: Reply) -> None:
-        """Handle the reply to an attack. If it captured a territory, arrange to select that territory next."""
+        """Handle the host's reply to an attack.
+
+        If the attack captured a territory, remember the territory so that `_select_capture` can select it.
+        """
         link = self._context.link
         if link is None or not isinstance(reply, Accepted) or reply.battle is None:
             return
@@ -240,7 +243,8 @@ class Board(Screen):
     def _select_capture(self, table: Table) -> None:
         """Select the territory that the player just captured, so that they can continue attacking from it.
 
-        This waits until this member has applied the attack, which can happen after the attack's reply arrives.
+        The host's reply can report the capture before this member has applied the attack. Until the attack is
+        applied, this method does nothing.
         """
         if self._pending_capture is None or table.position is None:
             return
@@ -253,11 +257,12 @@ class Board(Screen):
                     self._aim.cursor = target
 
     def _has_to_wait(self, act: Callable[[], None]) -> bool:
-        """Return True if the player must wait, because the host has not replied to their previous move.
+        """Return True if new input must wait, because the host has not replied to the previous move.
 
-        `act` is a function that performs the player's new input. If the previous move was sent only a moment ago,
-        `act` is saved and called when the reply arrives. Otherwise the input is dropped, and a toast asks the
-        player to wait.
+        Args:
+            act: A function that handles the new input. If the previous move was sent less than `WAIT_SHOWN_S`
+                seconds ago, the function is saved and called when the reply arrives. Otherwise, the input is
+                dropped and a toast asks the player to wait.
         """
         link = self._context.link
         if link is None or link.pending is None:
@@ -297,7 +302,10 @@ class Board(Screen):
         return f"It is {seat.name}'s turn." if seat is not None else "No game in progress."
 
     def _reclaim_seat(self) -> None:
-        """Return control to the player if they missed so many turns that a bot took over their seat."""
+        """Take the player's seat back from the bot, if a bot has taken over.
+
+        A bot takes over a seat after its player has missed `MISSED_MAX` turns.
+        """
         link = self._context.link
         if link is not None and link.place >= 0 and link.table.seats[link.place].missed >= MISSED_MAX:
             link.ask(Back(b""), quiet=True)

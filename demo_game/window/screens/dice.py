@@ -74,7 +74,10 @@ def _write_message(page: Page, box: Box, text: str) -> None:
 
 
 def toast_strip(page: Page, box: Box, messages: Sequence[str]) -> None:
-    """Draw the toast messages in place of the dice strip, so that they do not cover the map."""
+    """Draw toast messages in the strip below the map, which normally shows the dice.
+
+    Drawing the messages there keeps them from covering the map.
+    """
     page.panel(box, (66, 52, 22), layer=0)
     lines = [line for text in messages for line in page.wrapped(text, 15.0, box.width - 40)][-LINES_MAX:]
     y = box.middle[1] - 10 * (len(lines) - 1)

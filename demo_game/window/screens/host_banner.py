@@ -21,10 +21,10 @@ still too wide.
 
 
 def banner(page: Page, context: ScreenContext, box: Box) -> bool:
-    """Draw the current status banner, if there is one, and return True if a banner was drawn.
+    """Draw the current status banner. Return False if there is no banner to draw, and True otherwise.
 
-    The banner is sized to its text and centered in `box`. If the text is too long, the player names are shortened
-    and the rest of the message is kept.
+    The banner is as wide as its text requires, and is centered in `box`. If the text does not fit, the player
+    names in it are shortened.
     """
     link = context.link
     shown = link.host_changes.banner(page.frame_context.now, link.table) if link is not None else None

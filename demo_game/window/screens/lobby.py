@@ -32,7 +32,7 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 
 TURNS_S = (0, 15, 30, 45, 60, 90, 120, 300, 600)
 REJOIN_OFFER_S = 43_200.0
-"""Seconds after the player leaves a game during which a new lobby offers to rejoin that game."""
+"""For this many seconds (12 hours) after the player leaves a game, new lobbies offer to rejoin it."""
 ROUNDS = (5, 10, 15, 20, 30, 40, 60, 99)
 
 
@@ -289,7 +289,10 @@ class Lobby(Screen):
                 self._act_other(name)
 
     def _act_other(self, name: str) -> None:
-        """Handle a press of a navigation button or a banner button, or pass the action on to the chat box."""
+        """Handle the buttons that open a dialog or rejoin the previous game, and the banner's buttons.
+
+        Any other action is passed on to the chat box.
+        """
         context, link = self._context, self._context.link
         match name:
             case "pause":

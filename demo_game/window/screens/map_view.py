@@ -37,11 +37,11 @@ class MapView:
     taken: Collection[int]
     """The territories recently captured from the viewer."""
     colour: int
-    """The viewer's seat color, or -1 for a spectator."""
+    """The index of the viewer's seat color, or -1 if the viewer is a spectator."""
     pulse: float
-    """Intensity of the outline around an attack's two territories, which pulses between 0 and 1.
+    """The current intensity of the pulsing outline around the attacking and defending territories.
 
-    It stays at 1 if the player has turned on the reduced motion setting.
+    The value oscillates between 0 and 1. It stays at 1 if the player has turned on the reduced motion setting.
     """
     shows_cursor: bool
 
@@ -81,7 +81,10 @@ def draw_map(page: Page, chart: MapLayout, view: MapView) -> None:
 
 
 def _attack_territories(view: MapView) -> tuple[int, ...]:
-    """Return the two territories of the attack that is being animated or awaiting a reply, or () if none is."""
+    """Return the source and target territories of the current attack, or () if there is no attack.
+
+    The current attack is the one that is being animated, or else the one that awaits the host's reply.
+    """
     battle: Battle | None = view.shown.battle
     if view.shown.running and battle is not None:
         return battle.source, battle.target
@@ -89,7 +92,7 @@ def _attack_territories(view: MapView) -> tuple[int, ...]:
 
 
 def label(page: Page, chart: MapLayout, territory: int, colour: int, dice: int, *, lit: bool = True) -> None:
-    """Draw a pill-shaped label with the owner's symbol and the dice count at a territory's center."""
+    """Draw a label at the center of a territory, showing the owner's symbol and the number of dice."""
     x, y = chart.label_at(territory)
     unit = min(1.25, chart.step / 29.0)
     width, height = 44 * unit, 23 * unit

@@ -69,7 +69,10 @@ class Menu(Screen):
         return page
 
     def _error_panel(self, page: Page, right: float, middle: float) -> None:
-        """Draw an error message at the top of the menu. Errors from joining go below the ticket field instead."""
+        """Draw an error message at the top of the menu.
+
+        This method is not used for a failed attempt to join a game. That error appears below the ticket field.
+        """
         lines = page.wrapped(self._error, 15.0, 600.0)[:3]
         wide = 40 + max(page.frame_context.measure(line, 15.0, False) for line in lines)
         high = 24.0 + 22 * len(lines)

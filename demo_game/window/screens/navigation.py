@@ -15,12 +15,15 @@ from demo_game.window.screens.screen import Screen, ScreenContext, ScreenName
 
 
 def new_screen(context: ScreenContext, name: ScreenName, given: str = "") -> Screen | None:
-    """Create the named screen. If a replay cannot be loaded, show a toast and return None.
+    """Create the named screen.
+
+    If the screen is the replay viewer and its file cannot be loaded, show an error message and return None.
 
     Args:
-        context: The game that owns the screen.
-        name: The screen's name. `table` means the board if a game has started, and the lobby otherwise.
-        given: An error message for the menu, or the file path for a replay.
+        context: The `Game` object that owns the screen.
+        name: The screen's name. The name "table" selects the board if the game has started, and the lobby
+            otherwise.
+        given: For the menu, an error message to show. For the replay viewer, the path of the replay file.
     """
     match name:
         case "menu":

@@ -1,6 +1,6 @@
 """The settings dialog, the pause menu and three confirmation dialogs.
 
-The player must confirm giving up, continuing without a quorum, and removing a member.
+A confirmation dialog appears before the player gives up, continues without a quorum, or removes a member.
 """
 
 from __future__ import annotations
@@ -123,7 +123,7 @@ class Pause(Card):
                 super().act(name)
 
     def step(self, now: float) -> bool:
-        """Copy the requested ticket to the clipboard once it arrives."""
+        """If the player has asked for a ticket and the ticket is ready, copy it to the clipboard."""
         del now
         if self._ticket is None or not self._ticket.done():
             return False
@@ -196,9 +196,10 @@ class ContinueAloneCard(Card):
         page.button("go on", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone)
 
     def _lost(self) -> int | None:
-        """Return the number of committed log entries that continuing alone is known to lose.
+        """Return how many committed log entries would be lost if this member continued alone.
 
-        Returns None if the check has not finished or has failed.
+        Only entries that this member knows about are counted. The number is computed in the background. Returns
+        None if the computation is still running or has failed.
         """
         if self._loss is None or not self._loss.done() or self._loss.exception() is not None:
             return None

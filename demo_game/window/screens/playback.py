@@ -1,4 +1,7 @@
-"""The replay viewer: the board, playback controls and the result of verifying the file."""
+"""The replay viewer, which plays back a recorded game on the board.
+
+The viewer also has playback controls, and shows whether the replay file's checksums are valid.
+"""
 
 from __future__ import annotations
 

@@ -10,9 +10,9 @@ from demo_game.table.table import Seat, Table
 
 SHOWN = 2
 WEIGHT_MIN = 0.3
-"""The results dialog shows a reason for a win or loss only if the reason's weight exceeds this value.
+"""The results dialog lists reasons for a win or loss. This is the weight that a reason must exceed.
 
-The weight estimates how much the reason contributed to the result. All reasons are weighted on the same scale.
+A reason's weight is an estimate of how much it contributed to the result. All reasons use the same scale.
 """
 LUCK_MIN = 0.5
 """The threshold for calling a player lucky or unlucky, in standard deviations.
@@ -24,15 +24,15 @@ Reason = tuple[float, str]
 _VARIANCE = 35 / 12
 """Variance of one roll of a six-sided die."""
 _LUCK = ((-2.0, "Very bad"), (-1.0, "Bad"), (1.0, "Average"), (2.0, "Good"), (math.inf, "Very good"))
-"""The ratings of a seat's luck with the dice, as (upper limit, label) pairs.
+"""The labels that rate a player's luck, as (upper limit of the luck score, label) pairs.
 
-Luck is measured as the sum of all the seat's rolls minus the expected sum, in standard deviations. A seat is rated
-"Average" in about two thirds of its games.
+The luck score compares the total of the player's rolls with the expected total. It is the difference between the
+two, in standard deviations. A player is rated "Average" in about two thirds of games.
 """
 
 
 def luck(seat: Seat) -> str:
-    """Return a label, such as "Good" or "Very bad", for how lucky a seat's rolls were over the whole game."""
+    """Rate a player's luck with the dice over the whole game, with a label such as "Good" or "Very bad"."""
     if not seat.dice_thrown:
         return "–"
     off = (seat.pips - 3.5 * seat.dice_thrown) / math.sqrt(_VARIANCE * seat.dice_thrown)
@@ -62,8 +62,9 @@ def _compared(mine: SeatStats, theirs: SeatStats, name: str, has_won: bool) -> l
     The comparison covers reinforcements per turn and attacks per turn.
     """
     sign = 1 if has_won else -1
-    # One player may have had more turns than the other, so ignore the extra turns. The winner receives the most
-    # dice in the final turns, but those dice do not explain the win: by then the game is already decided.
+    # Compare the same number of turns for both players, by ignoring the extra turns of the player who had more.
+    # The winner receives the most dice in those final turns. By then the game is already decided, so those dice do
+    # not explain the win.
     turns = max(1, min(len(mine.reinforcements), len(theirs.reinforcements)))
     ours, others = sum(mine.reinforcements[:turns]) / turns, sum(theirs.reinforcements[:turns]) / turns
     brought = (
@@ -110,7 +111,7 @@ def _times(count: float) -> str:
 
 
 def _number(count: float) -> str:
-    """Format a number, rounded to the nearest half below 5 and to a whole number otherwise."""
+    """Format a number. Numbers below 5 are rounded to the nearest 0.5, and all others to an integer."""
     return f"{round(2 * count) / 2:g}" if count < 5 else f"{count:.0f}"
 
 
@@ -119,9 +120,9 @@ def _percent(part: float) -> str:
 
 
 def best_moment(mine: SeatStats) -> str:
-    """Return a sentence that gives the highest number of territories that a seat held, and in which round.
+    """Return a sentence such as "You peaked at 14 territories in round 6."
 
-    Returns "" if the seat reached its peak in the first round.
+    Returns "" if the player never held more territories than in the first round.
     """
     most, number = mine.best
     return f"You peaked at {most} territories in round {number}." if number > 1 else ""

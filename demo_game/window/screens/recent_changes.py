@@ -10,7 +10,7 @@ from demo_game.table.table import Table
 from demo_game.window.member.attack_queue import NewDice
 
 OWN_DICE_S, OTHERS_DICE_S = 5.0, 1.6
-"""Seconds for which the player's own new dice and an opponent's new dice stay highlighted, respectively."""
+"""Seconds for which reinforcements stay highlighted: first the player's own, then an opponent's."""
 
 
 @dataclass(slots=True)
@@ -59,7 +59,7 @@ class RecentChanges:
             self.taken[battle.target] = battle.seat
 
     def new_dice(self, now: float) -> dict[int, int]:
-        """Return the number of highlighted reinforcement dice on each territory."""
+        """Return the recent reinforcements to highlight, as {territory: number of dice added}."""
         self._marked = [each for each in self._marked if each.until > now]
         found: dict[int, int] = {}
         for each in self._marked:

@@ -53,7 +53,7 @@ class Results(Card):
         self._account: list[SeatStats] = []
         self._is_new = False
         link = context.link
-        # Skip the analysis if the seat was played automatically.
+        # Analyze the game only for a human player, not for a spectator or during autoplay.
         if link is not None and link.place >= 0 and link.opening.plays is None:
             link.store_replay(self._analyze)
 

@@ -76,7 +76,7 @@ class Rules(Card):
     def _map(self, page: Page, box: Box, owner: int, dice: tuple[int, int]) -> hexes.MapLayout:
         """Draw the example map, which has two territories.
 
-        The left territory is the player's. The right one is drawn in the seat color whose index is `owner`.
+        The left territory always has the player's color. `owner` is the index of the right territory's seat color.
         """
         chart = hexes.chart(_EXAMPLE_MAP, box)
         for territory, colour in enumerate((_MINE, owner)):

@@ -58,16 +58,16 @@ class Screen:
         """Handle a click that is not on any button, field or other clickable area."""
 
     def pressed_on(self, name: str, x: float) -> None:
-        """Handle the x coordinate of a click on the named area, such as a progress bar.
+        """Handle a click on an area where the horizontal position matters, such as a progress bar.
 
-        This method is called after `act`, which does not receive the coordinate.
+        A click on a named area first calls `act` with the name, and then this method with the name and `x`.
         """
 
     def enter(self, name: str) -> None:
         """Handle a press of the Enter key in the named text field."""
 
     def step(self, now: float) -> bool:
-        """Process background changes, and return True if the screen needs a redraw."""
+        """Update the screen for changes that did not come from user input. Return True to request a redraw."""
         del now
         return False
 
@@ -100,8 +100,9 @@ class ScreenContext(Protocol):
     def go(self, name: ScreenName, given: str = "") -> None:
         """Switch to the named screen.
 
-        For the menu, `given` is an error message to show. For the replay viewer, it is the path of the replay
-        file.
+        Args:
+            name: The screen's name.
+            given: For the menu, an error message to show. For the replay viewer, the path of the replay file.
         """
 
     def open_overlay(self, overlay: Screen) -> None:

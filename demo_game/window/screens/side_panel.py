@@ -46,7 +46,11 @@ class SidePanel:
         self._chat.draw(page, Box(inner.x, y, inner.width, inner.bottom - y), typed, card=False)
 
     def act(self, name: str, typed: Field) -> None:
-        """Handle a press of the button that crashes the host, or pass the action on to the chat box."""
+        """Handle a button press in the side panel.
+
+        The action "plug" comes from a developer button, and crashes the host. Any other action is passed on to the
+        chat box.
+        """
         link = self._context.link
         if name == "plug" and link is not None:
             link.crash_host()
@@ -54,9 +58,10 @@ class SidePanel:
             self._chat.act(name, typed)
 
     def _cluster_ms(self, link: Link, now: float) -> int:
-        """Estimate the current time on the cluster's shared clock, in milliseconds.
+        """Estimate the current cluster time in milliseconds.
 
-        The panel uses this time to show how long a player has been disconnected.
+        Cluster time is the clock that the timestamps in the game state refer to. The panel needs it to show how
+        long a player has been disconnected.
         """
         clock = link.table.clock
         return clock.mark_ms + link.used_ms(now) - clock.used_ms

@@ -43,13 +43,14 @@ def clock_bar(page: Page, bar: Box, link: Link) -> None:
 def end_button(page: Page, box: Box, link: Link, shown: Position, *, mine: bool) -> None:
     """Draw the End turn button.
 
-    When the player cannot move, the button is disabled and shows why. After the game, it opens the results.
+    While the player cannot move, the button is disabled and its label gives the reason, such as "Not your turn".
+    Once the game is over, a Results button is drawn instead.
 
     Args:
         page: The page to draw on.
         box: The button's bounds.
         link: The window's connection to the game.
-        shown: The position currently on screen.
+        shown: The game position that is currently on screen.
         mine: True if the local player can move.
     """
     if link.table.phase is Phase.OVER:

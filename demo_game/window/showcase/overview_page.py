@@ -34,7 +34,10 @@ class PlayerRow:
 
 @dataclass(frozen=True, slots=True)
 class Overview:
-    """The data for one frame of the overview window. All figures are measured live during the showcase."""
+    """The data that the overview window displays in one frame.
+
+    All numbers are real measurements from the running showcase.
+    """
 
     failovers: tuple[Failover, ...] = ()
     moves: int = 0
@@ -42,10 +45,10 @@ class Overview:
     """Number of acknowledged moves that were lost, or None if not yet known."""
     doubled: int | None = None
     agreed: tuple[str, int, int] | None = None
-    """The result of comparing hashes of the players' game states, or None before the first comparison.
+    """How many players agree on the game state, or None if their states have not been compared yet.
 
-    The tuple is (hash, number of players that reported this hash, number of running players). It describes the
-    latest game state for which every running player has reported a hash.
+    Players report hashes of their game states. The comparison uses the latest state that every running player has
+    reported. The tuple is (hash, number of players that reported this hash, number of running players).
     """
     players: tuple[PlayerRow, ...] = ()
     story: tuple[tuple[int, str], ...] = ()
@@ -102,7 +105,7 @@ Figure = tuple[str, str, str, Colour]
 
 
 def _large_tiles(shown: Overview) -> tuple[Figure, ...]:
-    """Return three tiles that show the median failover time: one each for a host's quit, crash and freeze."""
+    """Return three tiles with median failover times: after the host quit, crashed and froze."""
     figures = []
     for departure, (when, how) in _CAPTIONS.items():
         median = gap_at(shown.failovers, departure, 0.5)

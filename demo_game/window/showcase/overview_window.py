@@ -1,7 +1,7 @@
 """The overview window, which shows the showcase's event log and measurements next to the players' windows.
 
-The showcase runs in a background thread because pyglet needs the main thread. Closing the window, Esc and Ctrl+C
-all shut the showcase down cleanly.
+The showcase runs in a background thread because pyglet needs the main thread. To shut the showcase down cleanly,
+close the window, press Esc or press Ctrl+C.
 """
 
 from __future__ import annotations
@@ -60,7 +60,10 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._fit()
 
     def publish(self, shown: Overview) -> None:
-        """Set the data that the window shows from its next update on. Safe to call from any thread."""
+        """Set the data to display. The window shows it after the next timer tick.
+
+        Safe to call from any thread.
+        """
         self._next = shown
 
     @property
@@ -172,8 +175,8 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
             pyglet.clock.schedule_interval(overview.on_poll_timer, POLL_S)
             pyglet.clock.schedule_once(overview.close_soon, 0.0 if show.record is not None else RESULTS_SHOWN_S)
 
-    # Every signal requests a clean shutdown. That takes only seconds, so there is no need for a repeated signal to
-    # force an exit.
+    # Shut down cleanly on every signal, even a repeated one. A clean shutdown takes only seconds, so the user
+    # needs no way to force an exit.
     for number in shutdown_signals():
         signal.signal(number, lambda *_: overview.close_soon())
     thread.start()
@@ -191,7 +194,8 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
 def _last(overview: OverviewWindow, figures: Figures) -> Overview:
     """Return the overview to show when the showcase has ended.
 
-    The counts of lost and duplicated moves come from the final check of the players' event journals.
+    At the end, the showcase checks the events that each player recorded. The overview shows how many lost and
+    duplicated moves that check found.
     """
     shown, verdict = overview.published, figures.verdict
     return replace(
@@ -205,7 +209,10 @@ def _last(overview: OverviewWindow, figures: Figures) -> Overview:
 
 
 def _window_areas(show: ShowcaseConfig) -> tuple[list[Area], bool]:
-    """Return (screen area of each window, whether any areas overlap). The overview's area comes last."""
+    """Return a list with the screen area for each window, and True if any of the areas overlap.
+
+    The last area in the list is for the overview window.
+    """
     pyglet.options.dpi_scaling = dpi_scaling(in_pixels=True)
     try:
         screen = pyglet.display.get_display().get_default_screen()

@@ -1,7 +1,7 @@
-"""The showcase's `Display` implementation that publishes updates to the overview window.
+"""Sends the showcase's progress to the overview window, by implementing the `Display` interface.
 
-This module runs in the showcase's thread and does not use pyglet. Each update is one immutable value, so the
-window can read it at any time.
+This module runs in the showcase's thread and does not use pyglet. Each update is a single immutable `Overview`, so
+the window's thread can safely read it at any time.
 """
 
 from __future__ import annotations
@@ -80,8 +80,8 @@ class WindowDisplay:
         """Build an `Overview` of the current state."""
         players, now, verdict = self._players, time.monotonic(), self._running.verdict
         digest = players.digest().split()
-        # There is no state hash to compare while a reconnected player is catching up with the other players. Keep
-        # showing the previous result during that time.
+        # `digest` is empty while a player that has reconnected is still catching up, because the players' state
+        # hashes cannot be compared yet. Keep showing the result of the previous comparison until then.
         if digest:
             self._agreed = (digest[0], int(digest[2]), int(digest[4]))
         position = players.table.position
@@ -103,7 +103,7 @@ class WindowDisplay:
     def take_screenshot(self, name: str) -> None:
         """If the showcase is being recorded, save a screenshot of one player's window as `<name>.png`.
 
-        For the screenshot named "banner", a second screenshot is taken of the overview window.
+        If `name` is "banner", also save a screenshot of the overview window.
         """
         into, player = self._show.record, self._player_to_show()
         if into is None or player is None:
@@ -115,10 +115,10 @@ class WindowDisplay:
             self._request_screenshot(into, "director")
 
     def _player_to_show(self) -> str | None:
-        """Return the name of the player whose window to capture, or None if no window is left.
+        """Choose the player whose window to take a screenshot of. Return None if no player's window is open.
 
-        The host's window is chosen only if it is the last one. A screenshot takes about 0.1 s of CPU time on the
-        computer that all players share. If the host took the screenshot, the delay could distort the measurements.
+        The host is chosen only if no other player has a window. A screenshot takes about 0.1 s of CPU time on the
+        computer that all players share. Delaying the host by that much could distort the measurements.
         """
         living = [m for m in self._players.network_rows() if m.role != "gone" and self._players.has_window(m.name)]
         return next((m.name for m in living if m.role != "host"), living[0].name if living else None)
