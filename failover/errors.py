@@ -63,15 +63,16 @@ class NotHost(FailoverError):
     `Member.request` raises this error if no host was available within the timeout. It is safe to retry the
     request.
 
-    The methods of `Host` raise this error once this member has stopped hosting. If the host was handling a
-    request, the member that sent the request automatically resends it to the next host.
+    The methods of `Host` raise this error once this member is no longer the host. A request that this member was
+    still handling is not lost: its sender automatically resends it to the next host.
     """
 
 
 class Overloaded(NotHost):
-    """Too many commands are waiting to be committed (`Timing.uncommitted_bytes`). The call had no effect.
+    """Too many commands are waiting to be committed. The call had no effect.
 
-    This member is still the host, so you can retry `Host.propose` or `Host.commit` shortly.
+    `Timing.uncommitted_bytes` limits the total size of the waiting commands. This member is still the host, so you
+    can call `Host.propose` or `Host.commit` again after a short delay.
     """
 
 
@@ -84,7 +85,11 @@ class OutcomeUnknown(FailoverError):
 
 
 class Refused(FailoverError):
-    """The host or its server function rejected the request, which had no effect. The message gives the reason."""
+    """The request was rejected and had no effect. The error message gives the reason.
+
+    The rejection comes either from the library on the host, or from the application's server function that runs
+    there.
+    """
 
 
 class LossNotAccepted(FailoverError):
@@ -104,11 +109,14 @@ class Superseded(FailoverError):
 
 
 class FoundedElsewhere(FailoverError):
-    """The other computers in this member's bootstrap `Group` created a cluster without this member.
+    """The other computers in this member's `Group` created a cluster without this member.
 
-    This member belongs to a different cluster, which a majority of the group does not know. A cluster needs that
-    majority to elect a host. This member's cluster has therefore never committed a command, and never will. To
-    join the group's cluster, start again with a new storage file.
+    A `Group` is a set of computers that create a cluster together. This member has ended up in a separate cluster,
+    which most of the group's computers do not know about. Electing a host takes a majority of the group, so this
+    member's cluster has never committed a command and never will.
+
+    This error is also raised if an earlier attempt to create or join the group's cluster was interrupted. In both
+    cases, start again with a new storage file.
     """
 
 
@@ -150,7 +158,7 @@ class PortInUse(FailoverError):
 
 
 class StorageInUse(FailoverError):
-    """Another process has the storage file open. Close it there, or use another file."""
+    """Another process has the storage file open. Stop that process, or use a different file."""
 
 
 class StorageCorrupt(FailoverError):

@@ -1,7 +1,7 @@
 """The events that a member reports to the application, as immutable values.
 
-A new `BecomeHost` or `StopHost` event replaces any unread event of those two types. An application that reads
-slowly therefore sees only the most recent one. The queue holds up to 256 events of other types.
+Events wait in a queue until the application reads them. The queue holds at most one event that is a `BecomeHost`
+or a `StopHost`: a newer one replaces the unread one. In addition, the queue holds up to 256 events of other types.
 
 An event can be out of date by the time it is read, so check `member.is_host` before acting as the host.
 """
@@ -17,8 +17,10 @@ from failover.ids import Epoch, Generation, LogIndex, MemberId
 class _Event:
     """Base class that gives all events the same `__eq__`, `__hash__` and `__repr__` methods.
 
-    Without this class, `dataclass` would compile those methods separately for every event class. The repr shortens
-    ids to their first hex digits, as `failover inspect` and log messages do.
+    Sharing the methods saves `dataclass` from generating them for every event class.
+
+    `__repr__` shows only the first hex digits of each id. Log messages and `failover inspect` shorten ids in the
+    same way.
     """
 
     __slots__ = ()
@@ -47,7 +49,7 @@ class BecomeHost(_Event):
     """This member has become the host. It has applied every command that earlier hosts committed."""
 
     epoch: Epoch
-    """An id for this member's time as the host, which has just begun.
+    """Identifies the period, starting now, during which this member is the host.
 
     The epoch contains a Raft term, which is higher than the term of any earlier host.
     """
@@ -61,7 +63,10 @@ class StopHost(_Event):
     """
 
     epoch: Epoch
-    """The id of this member's time as the host, which has just ended. It matches `BecomeHost.epoch`."""
+    """Identifies the period that has just ended, during which this member was the host.
+
+    The value is the same as in the preceding `BecomeHost` event.
+    """
     reason: str
     """Why this member stopped being the host.
 
@@ -80,33 +85,39 @@ class HostChanged(_Event):
     host: MemberId
     """The id of the new host."""
     epoch: Epoch
-    """An id for the new host's time in that role. Every host migration starts a new epoch."""
+    """Identifies the period during which the new host holds the role. Every migration starts a new epoch."""
     silence_ms: float
     """How long it took to detect that the old host had failed, in milliseconds.
 
-    The time runs from the old host's last heartbeat until this member noticed the election. After a crash or a
-    handover, one heartbeat interval is subtracted, because the old host was probably still running during that
-    interval. The value is 0 for the first host that this member sees.
+    The time starts at the old host's last heartbeat, and ends when this member learns that an election has begun.
+
+    If the old host crashed or handed over its role, it probably kept running for a while after its last heartbeat.
+    One heartbeat interval is subtracted to account for that.
+
+    The value is 0 for the first host that this member sees.
     """
     election_ms: float
     """How long the election took, in milliseconds.
 
-    The time runs from when this member noticed the election until it applied the new host's first log entry.
+    The time starts when this member learns that an election has begun. It ends when this member applies the new
+    host's first log entry.
     """
     reason: str
-    """Why the host changed: `founded`, `handed over` or `silent`.
+    """Why the host changed. The value is one of the following strings:
 
-    `founded` means that this is the first host that this member has seen since it was opened. `handed over` means
-    that the old host gave up its role. `silent` means that the old host crashed or stopped responding.
+    - `founded`: no migration was observed. This is the first host that this member has seen since it was opened.
+    - `handed over`: the old host gave up its role.
+    - `silent`: the old host crashed or stopped responding.
     """
     name: str = ""
     """The new host's display name; empty if this member does not know it."""
     cause: str = field(default="", compare=False)
     """Why the host changed. Unlike `reason`, this field distinguishes a crash from a timeout.
 
-    `founded` means that this is the first host that this member has seen. `handed over` means that the old host
-    quit or stepped down, or that its computer went to sleep. `crashed` means that a watchdog process on the old
-    host's computer reported the crash. `silent` means that the old host stopped responding.
+    - `founded`: no migration was observed. This is the first host that this member has seen.
+    - `handed over`: the old host quit or stepped down, or its computer went to sleep.
+    - `crashed`: the old host crashed, and a watchdog process on its computer reported the crash.
+    - `silent`: the old host stopped responding.
     """
 
 
@@ -114,9 +125,10 @@ class HostChanged(_Event):
 class QuorumLost(_Event):
     """Too few voters are reachable to form a quorum. No command is committed until `QuorumRegained`.
 
-    A member also gets this event if four or more members left the cluster while it was offline. Each departure
-    rotates the cluster's shared secrets, so the returning member's secrets are too old to be accepted. To
-    reconnect, reopen that member with a new ticket.
+    A member also gets this event when it returns from being offline, if four or more other members left the
+    cluster in the meantime. The cluster replaces its shared secrets every time a member leaves. After four
+    replacements, the other members no longer accept the returning member's secrets. To reconnect, reopen the
+    returning member with a new ticket.
     """
 
     reachable: int
@@ -126,8 +138,8 @@ class QuorumLost(_Event):
     missing: tuple[str, ...] = ()
     """The names of the voters that did not respond.
 
-    After a restart of the whole cluster, the list includes the member that shut down last. That member may hold
-    the only copy of the latest committed entries.
+    If the whole cluster was shut down, the member that shut down last may hold the only copy of the latest
+    committed entries. That member is therefore listed here until it is running again.
     """
 
 
@@ -138,7 +150,11 @@ class QuorumRegained(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class GenerationBegan(_Event):
-    """This member has forked the cluster's history with `Member.continue_alone`, starting a new generation."""
+    """This member has called `Member.continue_alone`, which starts a new generation.
+
+    A generation is a branch of the cluster's history. The new generation forks from the one that this member was
+    in.
+    """
 
     generation: Generation
     """The id of the new generation (branch of the cluster's history)."""
@@ -153,11 +169,17 @@ class GenerationMet(_Event):
     """This member has found a member in another generation (another branch of the cluster's history).
 
     Generations are never merged, so one of the two must be abandoned. If both generations have a host, the players
-    must choose which one to keep. The members of the generation that is not kept must then call `Member.rejoin`.
+    must choose which one to keep. The members of the abandoned generation must then call `Member.rejoin`.
 
-    A member that has no host switches automatically to a generation that was forked from its own and has a host.
-    It does so only if `Settings.rejoins` is on and it has seen no commit and no new leader since the fork. The
-    member then gets a `Stopped` event with the error `Superseded`.
+    This member switches to the other generation automatically if all of the following are true:
+
+    - `Settings.rejoins` is on.
+    - The other generation was forked from this member's generation.
+    - The other generation has a host, and this member has none.
+    - Since the fork, this member has seen no commit and no new leader.
+
+    To switch, the member stops. It reports a `Stopped` event with the error `Superseded`, and must then be
+    reopened.
     """
 
     member: MemberId
@@ -174,19 +196,20 @@ class GenerationMet(_Event):
 class Rejoined(_Event):
     """This member has switched to another generation (another branch of the cluster's history).
 
-    A member stops in order to switch. This is the first event that it reports after you reopen it.
+    To switch generations, a member must stop and be reopened. `Rejoined` is the first event after you reopen the
+    member.
     """
 
     left: Generation
-    """The id of the generation (branch of the cluster's history) that this member abandoned."""
+    """The id of the generation that this member left. A generation is a branch of the cluster's history."""
     generation: Generation
     """The id of the generation (branch of the cluster's history) that this member now belongs to."""
     kept_entries: int
     """The number of log entries from the abandoned history that the new history does not contain."""
     kept_in: str
-    """The path of a file that contains the log entries counted in `kept_entries`.
+    """The path of the file to which the abandoned log entries were saved. `kept_entries` is their number.
 
-    The file is in the same directory as the storage file. The path is empty if there were no such entries, or if
+    The file is in the same directory as the storage file. The path is empty if no entries were abandoned, or if
     the member does not use a storage file.
     """
 
@@ -260,9 +283,10 @@ class StateDiverged(_Event):
     """
 
     index: LogIndex
-    """The log index at which the state digests differed.
+    """The log index at which the two members found that their states differ.
 
-    Any entry since the previous comparison may have caused the difference.
+    The states are compared only at intervals. The difference may therefore come from any entry that was applied
+    since the previous comparison.
     """
     member: MemberId
     """The member whose state digest differs from this member's digest."""

@@ -107,8 +107,9 @@ def status(file: Path, at: str | None, as_json: bool) -> None:
     table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
     for head in ("machine", "role", "round trip", "voter"):
         table.add_column(head)
-    # Only the host communicates with every member. A missing connection therefore shows that a member is offline
-    # only if this status comes from the host, or if there is no host.
+    # Members other than the host need not be connected to each other. A missing connection therefore does not
+    # always mean that a member is offline. Report members as offline only if this status comes from the host, or
+    # if there is no host.
     knows_all = known["host"] in (None, known["member"])
     for each in known["members"]:
         is_offline = not each["is_connected"] and knows_all
@@ -193,8 +194,8 @@ def remove(file: Path, at: str | None, machine: str) -> None:
 def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
     """Serve a web page that shows all members of the cluster in FILE.
 
-    Each member's HTTP API must be reachable from this machine, for example with `failover run --http
-    0.0.0.0:7701`.
+    This machine must be able to reach each member's HTTP API. To allow that, start the members with an option such
+    as `--http 0.0.0.0:7701`.
     """
     try:
         cluster = read_cluster_file(file)
@@ -218,6 +219,6 @@ def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
 
 
 def _default_http_address(udp_address: str) -> str:
-    """Return a machine's default HTTP address, which uses the port after its UDP port."""
+    """Return a machine's default HTTP address. The HTTP port is the machine's UDP port plus one."""
     host, _, port = udp_address.rpartition(":")
     return f"{host}:{int(port) + 1}"

@@ -29,8 +29,8 @@ _UNSEALED = {
 def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) -> Description:
     """Return a JSON-compatible description of a datagram's type and contents.
 
-    `payload` is normally encrypted. It can also be plaintext, because the library stores datagrams unencrypted in
-    its own capture files.
+    `payload` is encrypted if it was captured from the network. It is plaintext if it comes from a capture file
+    that the library wrote itself.
     """
     description: Description = {"type": "foreign", "size": len(payload)}
     if len(payload) < HEADER_SIZE or payload[1:4] != bytes([VERSION, 0, 0]) or len(payload) > DATAGRAM_SIZE_MAX:
@@ -93,7 +93,8 @@ def to_json_value(value: Any) -> Any:
         return str(value)
     if isinstance(value, Enum):
         return value.name
-    # These JSON keys differ from the names of the fields. Do not rename the keys, because scripts rely on them.
+    # The JSON keys "epoch" and "gate" differ from the field names in `Secrets`. Do not rename the keys, because
+    # scripts that parse this output rely on them.
     if isinstance(value, Secrets):
         return {"epoch": value.version, "psk": value.psk.hex(), "gate": value.entry_key.hex()}
     if dataclasses.is_dataclass(value):

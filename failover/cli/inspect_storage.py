@@ -30,8 +30,10 @@ _LOCATIONS = {
 def inspect(file: Path) -> None:
     """Show the contents of a storage file.
 
-    Prints the member that FILE belongs to, its known peers, its vote and a summary of its log, but no secrets. The
-    file is not modified. Close the game first.
+    The output names the member that FILE belongs to. It also shows that member's known peers, its Raft vote and a
+    summary of its log. No secrets are printed, and FILE is not modified.
+
+    Close the game that uses FILE before you run this command.
     """
     try:
         found = inspect_storage(file)

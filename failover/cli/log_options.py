@@ -70,9 +70,12 @@ class _BufferedFileHandler(logging.handlers.RotatingFileHandler):
     def doRollover(self) -> None:  # noqa: N802 - overrides the standard library's method
         """Rotate the log files, unless the current file cannot be renamed.
 
-        On Windows, a file cannot be renamed while another program has it open. This handler then keeps appending
-        to the file. The base class would delete the oldest backup first, and only then fail to rename the file. It
-        would repeat that attempt for every record, each time losing the record and one more backup.
+        On Windows, a file cannot be renamed while another program has it open. In that case, this handler skips
+        the rotation and keeps appending to the file.
+
+        The base class would lose data in that case, because it deletes the oldest backup before it tries the
+        rename. It would also retry for every new record. Each failed attempt would lose that record and one more
+        backup.
         """
         if self.stream is not None:
             self.stream.close()

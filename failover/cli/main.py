@@ -75,7 +75,7 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, message="failover %(version)s")
 def main() -> None:
-    """Run replicated services, game sidecars and witnesses, and inspect failover's files."""
+    """Run a replicated service, a game's sidecar or a witness, or inspect the library's files."""
     # On Windows, redirected output uses a legacy code page that cannot encode every member name. Replace such
     # characters instead of failing.
     if isinstance(sys.stdout, io.TextIOWrapper):

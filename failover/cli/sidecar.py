@@ -41,9 +41,9 @@ PRESETS: dict[str, Callable[[], failover.Settings]] = {
 def _settings(context: click.Context, option: click.Parameter, given: str) -> failover.Settings:
     if given in PRESETS:
         settings = PRESETS[given]()
-        # A game receives the result of a request only when its own member applies the command. That member cannot
-        # apply the command until the host has announced the commit. Setting `notice_s` to 0 makes the host
-        # announce each commit immediately.
+        # Set `notice_s` to 0, so that the host announces each commit immediately. This reduces the latency of
+        # requests. The game gets a request's result only when its own member applies the command, and that member
+        # must first learn of the commit from the host.
         return replace(settings, timing=replace(settings.timing, notice_s=0.0))
     try:
         return failover.Settings.from_toml(decode_text(Path(given).read_bytes()))
@@ -145,8 +145,8 @@ def sidecar(
     of JSON that contains a port and a token. The game connects to that port on 127.0.0.1 and authenticates with
     the token.
 
-    The sidecar opens a game at startup if you pass --create, --ticket or a storage file that contains a game.
-    Otherwise, it waits for the game program to send a request to open one.
+    The sidecar creates, joins or resumes a cluster at startup if you pass --create, --ticket or a storage file
+    that already belongs to a cluster. Otherwise, the sidecar waits until the game asks it to open a cluster.
     """
     if client is not None:
         _write_client(client, output)

@@ -46,8 +46,8 @@ def ticket(file: BinaryIO | None) -> None:
 def _read(file: BinaryIO | None) -> str:
     if file is None and stdin_is_terminal():
         return str(click.prompt("Ticket", hide_input=True))
-    # The limit is larger than any valid ticket, even one with line breaks inserted. Input that reaches the limit
-    # is therefore still too long after truncation, and the parser rejects it as oversized.
+    # Longer input is truncated to this limit, which far exceeds the size of a valid ticket, even one with line
+    # breaks inserted. Truncated input is therefore still too long to be a ticket, and the parser rejects it.
     return read_text(file or sys.stdin.buffer, 4 * TEXT_SIZE_MAX)
 
 

@@ -1,7 +1,8 @@
-"""Runs the witness for one game of `failover witness`, logs its events and restarts it after errors.
+"""Runs the witness for one game, logs its events and restarts it after errors.
 
-If the witness stops for good, the reason is logged. The witnesses for other games keep running. A storage file
-that is no longer needed is renamed, never deleted.
+The `failover witness` command runs one such witness per game. If a witness stops permanently, the reason is
+logged, and the witnesses for the other games keep running. A storage file that is no longer needed is renamed,
+never deleted.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ RETRY_FIRST_S, RETRY_MAX_S = 5.0, 300.0
 """The first and the maximum delay before retrying after a temporary error. The delay doubles with each retry."""
 SUFFIX, REMOVED = ".db", ".removed"
 TicketCallback = Callable[[bool], None]
-"""A callback that is called once per ticket, with True if the ticket could be used and False if not."""
+"""A function that is called once per ticket: with True if the ticket worked, or False if it failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +51,7 @@ class Options:
 
 @dataclass(frozen=True, slots=True)
 class NewTicket:
-    """A ticket for joining a game, and a callback that is called with whether the ticket worked."""
+    """A ticket for joining a game, together with the callback that reports its success or failure."""
 
     text: str
     done: TicketCallback
@@ -103,7 +104,10 @@ class WitnessedGame:
                     self._retry_delay_s = min(2 * self._retry_delay_s, RETRY_MAX_S)
 
     async def _open(self) -> bool:
-        """Open the witness and run it until it closes. Return True to stop for good, or False to retry."""
+        """Open the witness and run it until it closes.
+
+        Returns True if the witness must stay closed, and False if the caller should open it again.
+        """
         try:
             return await self._run_witness()
         except StorageMissing:
@@ -112,8 +116,8 @@ class WitnessedGame:
             return True
         except (BadTicket, NotAdmitted) as error:
             self._log.write(str(error))
-            # The ticket did not work, but the witness may already be a member of this game and need no ticket.
-            # Discard the ticket and retry.
+            # The ticket was rejected. The witness may already be a member of this game, in which case it needs no
+            # ticket. Try again without the ticket.
             self._report_ticket_result(False)
             return False
         except (UsageError, StorageCorrupt) as error:
@@ -142,7 +146,8 @@ class WitnessedGame:
                 addresses=[f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in options.addresses],
                 settings=options.settings,
                 transport=transport,
-                # Do not tune Python's garbage collector. Its short pauses do no harm to a witness.
+                # Leave Python's garbage collector at its defaults. Pauses for garbage collection are too short to
+                # affect a witness.
                 surroundings=Surroundings(tends_garbage=False),
             ) as witness:
                 self.witness, self._retry_delay_s = witness, RETRY_FIRST_S
@@ -160,8 +165,8 @@ class WitnessedGame:
     def _storage(self) -> Iterator[tuple[failover.Storage, failover.UdpTransport | None]]:
         """Open the game's storage file and UDP socket, yield them as a pair, and close both on exit.
 
-        If `--ports` was not given, None is yielded in place of the socket. The library then binds a free port
-        itself.
+        Without the `--ports` option, no socket is opened, and the pair is (storage, None). `open_witness` then
+        binds a free port itself.
         """
         storage = failover.SqliteStorage(self._path)
         try:
@@ -177,8 +182,8 @@ class WitnessedGame:
     def _transport(self, storage: failover.Storage) -> failover.UdpTransport:
         """Bind a UDP socket to one of the ports from `--ports`.
 
-        The port that this game used last time is tried first, because the other members remember it. Otherwise the
-        first free port is used.
+        The port that this game used last time is preferred, because the other members still send to that port. If
+        that port is unavailable, the first free port is used.
         """
         ports = list(self._options.ports)
         noted = storage.get_note(NOTE_PORT)

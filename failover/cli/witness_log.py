@@ -1,10 +1,9 @@
-"""Logs the events of a game that `failover witness` serves, one line per event.
+"""Logs the events of one game for the `failover witness` command, one line per event.
 
-Member names are untrusted, but they are safe to print, because the library has already replaced any terminal
-control characters in them.
+Member names come from untrusted peers. They are safe to print, because the library has already replaced any
+terminal control characters in them.
 
-Output is rate-limited. On a server, the output goes to the system journal, and a full journal would affect other
-programs.
+Output is rate-limited so that it cannot fill up a server's system journal, which other programs also need.
 """
 
 from __future__ import annotations
@@ -100,7 +99,11 @@ class GameLog:
         return ""
 
     def _learn_names(self, witness: failover.Witness) -> None:
-        """Refresh the cache of member names. The names of the last 8 members that left are kept for log lines."""
+        """Refresh the cache of member names.
+
+        The cache also keeps the names of the 8 members that left most recently, so that log lines can still refer
+        to them by name.
+        """
         known = {info.member: info.name or short(info.member) for info in witness.status().members}
         gone = {member: name for member, name in self._names.items() if member not in known}
         self._names = dict(list(gone.items())[-8:]) | known

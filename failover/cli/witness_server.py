@@ -58,15 +58,17 @@ class WitnessServer:
         return sorted(path.stem for path in self._folder.glob(f"*{SUFFIX}") if _is_cluster(path.stem))
 
     async def run(self, tickets: Sequence[str]) -> None:
-        """Resume the stored games, join games with `tickets`, and watch for new tickets until canceled.
+        """Serve games until canceled.
 
-        Returns early if tickets were given, none of them worked, and there is no other game to serve.
+        The server resumes the stored games, uses `tickets` to join new games, and watches the ticket folder for
+        more. This method returns early only if `tickets` is not empty, every ticket in it fails, and there is no
+        other game to serve.
         """
         async with trio.open_nursery() as self._nursery:
             for name in self._stored():
                 self._start_game(name, None)
-            # Yield to the tasks of the resumed games, so that they bind their previous ports before a new game can
-            # take one of those ports.
+            # Let the tasks of the resumed games run first. Each of those games must bind the port that it used
+            # last time, before a new game can take that port.
             for _ in range(2):
                 await trio.lowlevel.checkpoint()
             for ticket in tickets:

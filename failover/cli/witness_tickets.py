@@ -15,11 +15,14 @@ from failover.net.tickets import TEXT_SIZE_MAX
 from failover.node.runtime.portability import decode_text
 
 TICKETS_MAX = 64
-"""Maximum number of tickets read from one input, or in one scan of the folder."""
+"""Maximum number of tickets that are read from one list, or in one scan of the ticket folder."""
 TEXT_MAX = TICKETS_MAX * 2 * TEXT_SIZE_MAX
 """Maximum length of a list of tickets, in characters."""
 FILE_SIZE_MAX = 4 * TEXT_SIZE_MAX
-"""Maximum size of a ticket file, allowing for line breaks that an email client may have inserted."""
+"""Maximum number of bytes that are read from a ticket file.
+
+The limit exceeds the size of a ticket, because an email client may have inserted line breaks into the ticket.
+"""
 SETTLE_S = 1.0
 """Seconds that a ticket file must stay unchanged before it is read.
 

@@ -55,11 +55,11 @@ _decoder(io.BytesIO(b"\0")).decode()
 def load_untrusted(data: bytes) -> Any:
     """Decode `data`, which must contain exactly one CBOR item.
 
-    The item can consist of integers, floats, bytes, strings, lists, booleans and None. Other types raise
-    MalformedBytes.
+    The item can consist of integers, floats, bytes, strings, lists, booleans and None. This function raises
+    MalformedBytes for nearly all other types.
 
-    CBOR's remaining "simple values", such as `undefined`, are an exception: this function lets them through.
-    Checking for them here would double the decoding time, and every message decoder rejects them anyway.
+    It does not reject CBOR's other "simple values", such as `undefined`, because checking for them would double
+    the decoding time. Such values are rejected later, when the item is converted to a message.
     """
     stream = io.BytesIO(data)
     try:

@@ -1,13 +1,19 @@
-"""Compiles a message class's type hints into two functions that convert instances to and from plain lists.
+"""Generates an encoder and a decoder for a message class from its type hints.
+
+The encoder converts an instance to a plain list, and the decoder converts such a list back to an instance.
 
 Like `dataclasses`, this module generates the functions as source code. Generated code is fast because it avoids a
-function call for each field. A message with ten log entries has fifty fields, and fifty calls would take longer
-than encrypting the message.
+function call for each field. For example, a message with ten log entries has fifty fields. Fifty function calls
+would take longer than encrypting the message.
 
 The generated source contains only numbers and names from the library's own classes, never data from the network.
 
-Supported types: int, bool, float, bytes, str, NewTypes of those five types, `X | None`, `tuple[X, ...]`, `tuple[X,
-Y]`, `frozenset[X]`, dataclasses, NamedTuples, `Annotated[..., MaxSize(n)]` and `Annotated[..., Range(a, b)]`.
+Fields can have the following types:
+
+- int, bool, float, bytes, str, and NewTypes of those five types
+- `X | None`, `tuple[X, ...]`, `tuple[X, Y]` and `frozenset[X]`
+- dataclasses and NamedTuples
+- `Annotated[..., MaxSize(n)]` and `Annotated[..., Range(a, b)]`
 """
 
 from __future__ import annotations
@@ -148,9 +154,10 @@ class Compiler:
         return self._define("encode", f"def encode(v):\n return [{', '.join(items)}]\n")
 
     def decoder(self, cls: type, *, tagged: bool = False) -> Callable[[list[Any]], Any]:
-        """Compile a function that converts a list to an instance of `cls`, or raises MalformedBytes.
+        """Compile a function that converts a list to an instance of `cls`.
 
-        If `tagged` is true, the list's first item is the kind number and is skipped.
+        The compiled function raises MalformedBytes if the list is invalid. If `tagged` is true, the function skips
+        the list's first item, which is the number that identifies the message class.
         """
         fields = fields_of(cls)
         variables = [f"f{number}" for number in range(len(fields))]

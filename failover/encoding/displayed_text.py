@@ -12,7 +12,7 @@ from __future__ import annotations
 _CONTROLS = (
     (0x0000, 0x001F),  # ASCII controls, including line breaks and terminal escapes
     (0x007F, 0x009F),
-    (0x061C, 0x061C),  # U+061C to U+2069 (four ranges): characters that control the text direction
+    (0x061C, 0x061C),  # this range and the next three: characters that control the text direction
     (0x200E, 0x200F),
     (0x2028, 0x202E),
     (0x2066, 0x2069),
@@ -57,9 +57,10 @@ def displayed_reason(reason: str) -> str:
 
 
 def displayed_title(title: str) -> str:
-    """Return `title` without control or invisible characters, and with single spaces between words.
+    """Sanitize a game's title for display.
 
-    The result may be empty. Sanitizing it again does not change it.
+    Control characters and invisible characters are removed, and each run of whitespace becomes a single space. The
+    result can be empty. This function is idempotent.
     """
     hidden = _CONTROLS + _INVISIBLE
     words = ("".join(letter for letter in word if not _is_in(hidden, letter)) for word in title.split())
