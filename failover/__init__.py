@@ -1,8 +1,8 @@
 """Host migration for multiplayer games: the game continues when the player who hosts it leaves or crashes.
 
 Every player runs a member that keeps a copy of the game state. The members replicate commands with Raft over
-encrypted UDP and elect one of them as host. Start with `open_member` (trio) or `start_member` (any other main
-loop).
+encrypted UDP and elect one of them as host. Start with `open_member` if your game uses trio, or with
+`start_member` if it has any other main loop.
 
     member.py          Member and open_member: the main API
     member_thread.py   MemberThread and start_member: the same API, running in a background thread
@@ -23,9 +23,10 @@ loop).
     sidecar/           a member in a separate process, for games in other languages
     cli/               the command line
 
-Each package imports only the packages listed above it. In this import order, settings.py and messages.py come
-between state/ and node/. tests/unit/test_packages.py enforces the order, and docs/explanation/architecture.md
-traces a request through the layers.
+The packages form layers: each one imports only the packages listed above it. The modules settings.py and
+messages.py form a layer between state/ and node/. tests/unit/test_packages.py enforces these rules.
+
+To follow a request through the layers, read docs/explanation/architecture.md.
 """
 
 from __future__ import annotations

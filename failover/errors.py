@@ -14,9 +14,9 @@ FailoverError
 ├── FoundedElsewhere        the other computers created a different cluster; join it with a new storage file
 ├── WrongVersion            the cluster needs another version of the game rules, or a newer library
 ├── NotAdmitted             the ticket is used up or expired, the host refused, or the game version is wrong
-├── Unreachable             no member responded at the given addresses, or the invite was closed
+├── Unreachable             no member responded at the given addresses, or the ticket was revoked
 ├── Closed                  this member is closed or has stopped; no effect
-├── PortInUse               another program is using the port; choose another port, or 0
+├── PortInUse               another program is using the port; choose another, or 0 for any free port
 ├── StorageInUse            another process has the storage file open
 ├── StorageCorrupt          the storage file is damaged; it was not modified
 ├── StorageCopied           the storage file is a copy or an old backup; join again with a new file
@@ -24,7 +24,7 @@ FailoverError
 ├── StorageFailed           a disk operation failed (full, read-only); earlier writes are intact
 ├── MachineFailed           a method of the application's state machine raised an exception
 │   └── ApplyFailed         the state machine's `apply` method raised an exception
-└── MalformedBytes          untrusted input is invalid; the library catches this, counts it and drops the input
+└── MalformedBytes          untrusted input is invalid; the library drops such input and counts the error
 """
 
 from __future__ import annotations
