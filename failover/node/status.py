@@ -26,8 +26,9 @@ class MemberStatus:
     kind: str
     """`voter`, `learner` (receives the log but does not vote) or `witness` (may vote, but never hosts)."""
     votes: bool
-    """Whether the member currently counts as a voter. A witness (tie-breaking member) votes only when the cluster
-    needs it. The value is False while the member is being promoted or demoted.
+    """Whether the member currently counts as a voter. This is False during a promotion or demotion.
+
+    A witness, which runs no application, is a voter only while the cluster needs it as a tie-breaker.
     """
     is_host: bool
     """Whether the member is the host, as far as the local member knows."""
@@ -38,9 +39,10 @@ class MemberStatus:
     round_trip_ms: float | None
     """The round-trip time to the member in milliseconds, or None until it has been measured."""
     hint: int
-    """The member's fitness score, which rates its suitability as host from 1 to 255 (higher is better), or 0 if
-    unknown. For a remote member, this is the score that the host last announced and uses to rank its possible
-    successors.
+    """How suitable the member is as the host, from 1 (worst) to 255 (best), or 0 if unknown.
+
+    For a remote member, this is the fitness score that the host last announced. The host ranks its possible
+    successors by these scores.
     """
     versions: Versions
     """The newest and oldest application versions that the member supports, and its library's feature level
@@ -90,14 +92,17 @@ class Status:
     members: tuple[MemberStatus, ...]
     """The status of every member, including this one. Evicted members are listed in `inactive` instead."""
     left_behind: tuple[MemberId, ...]
-    """Members that stayed in an earlier generation (branch of the cluster's history) when this generation was
-    started with `continue_alone`. Each of them may rejoin.
+    """The members that were left out when `continue_alone` forked the cluster's history.
+
+    These members are still on an earlier branch (generation) of the history. Each of them is allowed to rejoin.
     """
     failures_survived: int | None
-    """How many reachable voters can fail at once without the cluster losing its quorum. A negative value means
-    that the quorum is already lost. The value may dip for a few milliseconds during joint consensus, when both the
-    old and the new voters count. It is None on every member except the leader, because only the leader is in
-    contact with all the others.
+    """How many reachable voters can fail at once without the cluster losing its quorum.
+
+    A negative value means that the quorum is already lost. The value may dip for a few milliseconds while the set
+    of voters changes, because the old set and the new set each need a majority.
+
+    Only the leader is in contact with every member, so the value is None on all other members.
     """
     next_hosts: tuple[MemberId, ...]
     """The voters in the order in which they would try to take over if the host failed now.
@@ -124,9 +129,10 @@ class Status:
     trouble: str
     """An alias of `storage_error`. The JSON form of the status uses `trouble` as the key."""
     slow_snapshot_ms: float
-    """The longest time that the state machine took to produce one snapshot chunk, in milliseconds. Slow chunks
-    delay heartbeats. The value stays 0 until five consecutive chunks each take more than 5 ms, or a single chunk
-    takes more than 50 ms.
+    """The longest time that the state machine took to produce one snapshot chunk, in milliseconds.
+
+    Slow chunks delay heartbeats. The value is 0 until snapshots count as slow. Snapshots count as slow once a
+    single chunk takes more than 50 ms, or five chunks in a row each take more than 5 ms.
     """
     is_compiled: bool = False
     """Always False, because the library is pure Python. The field is kept for backward compatibility."""
@@ -137,7 +143,7 @@ class Status:
 
     @property
     def storage_error(self) -> str:
-        """The storage's current write error, such as a full disk, or "" if there is none."""
+        """Why the storage currently cannot write (for example, a full disk), or "" if writes succeed."""
         return self.trouble
 
 
@@ -146,11 +152,14 @@ CONNECTED_S = 2.0
 
 
 def status_of(components: Components, epoch: Epoch | None) -> Status:
-    """Return this member's status. `epoch` identifies its current period as host, or is None if it is not host."""
+    """Return this member's status.
+
+    `epoch` identifies this member's current period as the host. Pass None if this member is not the host.
+    """
     view, core = components.engine.with_core(lambda core, now: (core.view(), core.status(now)))
     cluster_info = components.replica.cluster_info
-    # `failures_survived` must hold for the previous Raft membership too. If this leader failed now, the other
-    # members might still be using that membership.
+    # Compute `failures_survived` for the previous Raft membership too, and report the lower result. If this leader
+    # failed now, the other members might still be using the previous membership.
     reachable = _reachable(components, view.members) if view.role is Role.LEADER else None
     return Status(
         member=components.context.me,

@@ -61,7 +61,7 @@ def log_event(event: Event) -> None:
 
 def _describe_migration(change: HostChanged) -> str:
     if change.reason == "founded":
-        # There is no migration to describe. This is the first host that this member has seen, and that host may
-        # have been running for days.
+        # This is the first host that this member has seen, so there is no migration to describe. Despite the
+        # reason "founded", the host might have been running for days.
         return ""
     return f" ({change.cause}); {change.silence_ms + change.election_ms:.0f} ms without a host"

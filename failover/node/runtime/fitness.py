@@ -65,15 +65,16 @@ SampleSystem = Callable[[], Awaitable[Computer]]
 def score(measures: Measures) -> int:
     """Return this computer's fitness to host: the maximum score minus three penalties.
 
-    - Latency costs 32 points for each doubling above about 10 ms.
+    - Latency costs about 32 points each time it doubles beyond 10 ms.
     - A busy CPU costs up to 60 points.
     - Running on battery costs 30 to 120 points.
 
-    Hosting raises the CPU load, so load alone must not cause a handover. The largest load penalty is therefore
-    below the default `Timing.fitter_margin`.
+    Hosting itself raises the CPU load, so load alone must not cause a host migration. The largest load penalty is
+    therefore smaller than the default `Timing.fitter_margin`, the score difference that triggers a migration.
 
-    The latency is the low median of the round-trip times to the other members. In a cluster of three, that is the
-    shorter of two times, so one distant member does not lower the scores of the other two.
+    The latency is the median round-trip time to the other members. If there are two middle values, the lower value
+    is used. In a cluster of three, one distant member therefore does not lower the scores of the two nearby
+    members.
     """
     trips_s = sorted(measures.round_trips_s) or [0.0]
     # The low median, computed by hand since `statistics` is slow to import.
@@ -165,7 +166,7 @@ class FitnessWatch:
             hint = custom()
             if not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX:
                 raise ValueError(f"fitness() must return an integer from 0 to {HINT_MAX}, got {hint!r}")
-        except Exception as error:  # the score only influences the choice of host, so the member keeps running
+        except Exception as error:  # keep running, because a missing score only affects the choice of host
             if not self._has_logged_error:
                 log.error("the application's fitness function failed: %r", error, exc_info=error)
             self._has_logged_error = True

@@ -1,7 +1,7 @@
 """Uses `gc.freeze` to keep long-lived objects out of garbage collections while members are open.
 
-On a busy computer, a full collection stops every thread for up to 30 ms. With `Settings.wired()`, a pause of about
-that length can cost the host its role.
+On a busy computer, a full collection stops every thread for up to 30 ms. The `Settings.wired()` preset has such
+short timeouts that this pause can cause a host migration.
 
 `gc.unfreeze` affects the whole process, so this module calls it only after the last member has closed. If the
 application has called `gc.freeze` itself, this module never calls `gc.unfreeze`.
@@ -25,10 +25,11 @@ class _Freezer:
         self._marker: object = sys.modules
         """A marker object that shows whether the application has called `gc.freeze`.
 
-        This class creates a new marker after each of its own calls to `gc.freeze`. A frozen marker therefore means
-        that the application made a call too. The marker refers to this module, so `gc.get_referrers` can find it.
+        `gc.freeze` freezes only the objects that already exist. This class creates a new, unfrozen marker after
+        each of its own calls. If the marker is later found frozen, the application must have called `gc.freeze`.
+        The marker holds a reference to this module, so that `gc.get_referrers` can find the marker.
 
-        `gc.get_freeze_count` is not enough, because Python 3.12 freezes some objects by itself.
+        A nonzero `gc.get_freeze_count` would prove nothing, because Python 3.12 freezes some objects by itself.
         """
 
     @contextmanager
@@ -54,9 +55,9 @@ class _Freezer:
     def _has_application_frozen(self) -> bool:
         if not gc.get_freeze_count():  # nothing is frozen, which is the common case and needs no heap scan
             return False
-        # `get_referrers` omits frozen objects, so a marker that is missing from the result is frozen.
-        # `get_objects` is not a safe alternative, because it also returns tuples that another thread is still
-        # building. An extra reference to such a tuple makes that thread fail with SystemError.
+        # `gc.get_referrers` omits frozen objects, so the marker is frozen if it is missing from the result. Do not
+        # use `gc.get_objects` here. It also returns tuples that another thread is still building, and the extra
+        # reference makes that thread fail with SystemError.
         return not any(each is self._marker for each in gc.get_referrers(sys.modules[__name__]))
 
 

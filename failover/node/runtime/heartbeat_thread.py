@@ -26,8 +26,8 @@ log = logging.getLogger("failover")
 POLLS_PER_HEARTBEAT = 5
 """How many times per heartbeat interval the heartbeat thread checks whether the main loop is blocked.
 
-In the worst case, the main loops of the host and a follower are both blocked. Polling then adds at most five
-polling intervals to a heartbeat's round trip.
+Polling delays heartbeats most when the host and a follower are both blocked. Even then, a heartbeat's round trip
+grows by at most five polling intervals.
 """
 POLL_INTERVAL_MAX_S = 0.025
 PING_INTERVAL_S = 1.0
@@ -88,7 +88,10 @@ class HeartbeatThread:
             self._token.run_sync_soon(function, idempotent=True)
 
     def _warn_if_hung(self) -> None:
-        """Ping the main loop every second. If a ping goes unanswered, log the line that blocks the loop."""
+        """Ping the main loop every second, and log a warning if it does not answer in time.
+
+        The warning shows the line of source code that is blocking the loop.
+        """
         waited_s = self._loop.clock() - self._pinged_at
         if self._is_ping_answered and waited_s >= PING_INTERVAL_S:
             self._pinged_at, self._is_ping_answered, self._has_warned = self._loop.clock(), False, False
@@ -106,7 +109,10 @@ class HeartbeatThread:
 
 
 def _current_line(thread: int) -> str:
-    """Describe the line that a thread is executing, preferring the application's code to that of libraries."""
+    """Describe the line of source code that a thread is executing.
+
+    The innermost stack frame in the application's own code is used, if there is such a frame.
+    """
     lines = traceback.extract_stack(sys._current_frames().get(thread))
     if not lines:
         return "the thread has ended"

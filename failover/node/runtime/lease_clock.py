@@ -1,13 +1,14 @@
 """The clock for checking the host's lease. It ends the lease after a virtual machine pause or a fork.
 
 While a virtual machine is paused, its monotonic clock stops. An expired lease would therefore still appear valid.
-After the pause, the hypervisor or a time server corrects the wall clock, so this module treats a sudden forward
-jump of the wall clock as a pause. If there was no pause, the cost is one unnecessary host migration.
+After the pause, the hypervisor or a time server corrects the wall clock. This module therefore treats any sudden
+forward jump of the wall clock as a pause. A false alarm costs one unnecessary host migration.
 
-A forked child inherits a copy of the lease, but must not rely on that copy. When the parent exits, the parent's
-watchdog process notifies the other members. They then elect a new host without waiting for the lease to expire.
-The lease is therefore valid only in the process that opened the member. The clock compares pids on each call,
-because a fork from C code runs none of Python's fork hooks.
+A forked child inherits a copy of the lease, but that copy is unsafe. When the parent exits, its watchdog process
+reports the exit to the other members. Those members immediately elect a new host, while the child's lease still
+appears valid. The lease is therefore valid only in the process that opened the member.
+
+The clock detects a fork by comparing process ids on each call. Python's fork hooks would miss a fork from C code.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ from failover.node.runtime.surroundings import Clock
 JUMP_S = 0.1
 """A forward jump of the wall clock by more than this many seconds counts as a pause of the computer.
 
-The jump is measured against the monotonic clock, since the last call to `LeaseClock.calibrate`. Gradual
-corrections by a time server stay below this value.
+The jump is how much the wall clock has gained on the monotonic clock since the last `LeaseClock.calibrate`.
+Gradual corrections by a time server stay below this value.
 """
 BATCH_S = 0.0001
 """The minimum interval between two checks for a pause or a fork in `read_for_batch`, in seconds.
@@ -77,8 +78,9 @@ class LeaseClock:
         return self._measure_offset() > self._offset + JUMP_S
 
     def _measure_offset(self) -> float:
-        # Read the monotonic clock first, so that a delay between the two reads can only make the offset too large.
-        # `__call__` catches that error by measuring twice. In the opposite order, a delay would make the offset
-        # too small. If `calibrate` stored such an offset, every later reading would look like a pause.
+        # The order of the two reads matters, because the thread may be delayed between them. With the monotonic
+        # clock first, a delay makes the offset too large. `__call__` catches that error by measuring twice. With
+        # the wall clock first, a delay would make the offset too small. `calibrate` could store that offset as its
+        # baseline, and every later measurement would then look like a pause.
         now = self._clock()
         return self._unix_time() - now

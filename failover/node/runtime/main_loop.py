@@ -1,8 +1,8 @@
-"""The main loop: runs the engine from trio, and makes the calls that the engine queues for the application.
+"""The main loop, which runs the `Engine` under trio and passes its output to the rest of the member.
 
 A member has three layers. The Raft core is a state machine without I/O. The `Engine` owns the core and the
-network, protects both with one lock, and never calls the application. The main loop decides when the engine runs,
-and passes the engine's output to the `Dispatcher`:
+network, and protects both with one lock. The engine never calls the application, but puts such calls in a queue.
+The main loop decides when the engine runs, and passes the queued calls to the `Dispatcher`:
 
     datagrams, timers --> Engine.step --> datagrams to peers, writes to the disk writer
                             ^     |
@@ -10,11 +10,12 @@ and passes the engine's output to the `Dispatcher`:
                             |     v
                    components <-- Dispatcher --> state machine
 
-Two trio tasks can start an iteration of the loop. `read` starts one when the socket is readable. `keep_time`
-starts one when the engine's next timer is due, or after a call to `wake`. An iteration has four parts:
+Two trio tasks can start an iteration of the loop. The `read` task does so when the socket is readable. The
+`keep_time` task does so when the engine's next timer is due, or after a call to `wake`. An iteration has four
+parts:
 
 1. Step the engine. While holding its lock, the engine passes a batch of datagrams to the core and runs the timers.
-   It then sends messages and starts disk writes.
+   The engine then sends messages and starts disk writes.
 2. Run the queued calls in order, without the lock. These calls apply committed entries, handle non-Raft messages,
    and start or stop the server function.
 3. If those calls gave the core new commands, execute the core's output and repeat from part 2, up to `PASSES_MAX`
@@ -24,14 +25,17 @@ starts one when the engine's next timer is due, or after a call to `wake`. An it
 An iteration never awaits, so other trio tasks never see it half done. Everything that is proposed or received
 between two iterations is handled as one batch.
 
-Iterations do not nest. A command that is issued during an iteration only sets a flag for part 3. Between
-iterations, `wake` schedules the next iteration, whereas `flush` executes the core's output immediately. `propose`
-calls `flush` only if the new entry is the only uncommitted one. An idle cluster therefore has low latency, and a
-busy cluster forms large batches.
+Iterations do not nest. If the core gets a command during an iteration, the core's output waits for part 3. Between
+iterations, there are two ways to execute the core's output: `wake` schedules an iteration, and `flush` executes
+the output immediately. `propose` uses `flush` only if all earlier entries are committed. An idle cluster therefore
+has low latency, and a busy cluster forms large batches.
 
-Two threads assist the loop. The disk writer makes writes durable, and reports each completed write to `on_stored`.
-Until then, the engine holds back the messages that depend on that write. The heartbeat thread performs part 1
-while the application blocks the trio thread. The resulting calls wait in the queue until the main loop runs again.
+Two threads assist the loop:
+
+- The disk writer makes writes durable, and calls `on_stored` after each write. The engine holds back messages
+  that depend on a write until that write is durable.
+- The heartbeat thread performs part 1 while the application blocks the trio thread. The calls that the engine
+  queues during that time wait until the main loop runs again.
 """
 
 from __future__ import annotations
@@ -106,7 +110,10 @@ class MainLoop:
         self._iterate(self.engine.step)
 
     def interleave(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
-        """Yield each snapshot chunk after one loop iteration, so that heartbeats continue during a restore."""
+        """Yield the chunks of a snapshot, and run one main loop iteration before each chunk.
+
+        This keeps heartbeats flowing while the state machine is being restored from the snapshot.
+        """
         for chunk in chunks:
             self.iterate()
             yield chunk

@@ -38,9 +38,9 @@ class OpenedTransport:
 
     @property
     def log_key(self) -> Callable[[int, bytes], None] | None:
-        """The callback that writes encryption keys to the key log file, for decrypting a packet capture.
+        """A callback that logs encryption keys, so that a packet capture can be decrypted.
 
-        None if neither packet capture nor key logging is on.
+        The value is None if packet capture and key logging are both off.
         """
         return self.recorder.key if self.recorder else None
 

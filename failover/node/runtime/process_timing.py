@@ -22,9 +22,9 @@ _ALLOWING_SLEEP = 0x00FFFFFF & ~(1 << 20)
 def switch_interval_s() -> float:
     """Return the GIL switch interval to use, in seconds.
 
-    With Python's default of 5 ms, a busy thread can delay the main loop by half a heartbeat interval. A handover
-    of the host role waits for the GIL three times. On one computer, the median handover took 7.3 ms with a switch
-    interval of 0.5 ms, and 6.2 ms with an interval of 0.1 ms.
+    With Python's default of 5 ms, a busy thread can delay the main loop by half a heartbeat interval. A leadership
+    transfer also benefits from a short interval, because it must acquire the GIL three times. In a benchmark on
+    one computer, cutting the interval from 0.5 ms to 0.1 ms cut the median transfer from 7.3 ms to 6.2 ms.
 
     On Windows, CPython waits in whole milliseconds (Python/condvar.h), so an interval below 1 ms would cause a
     busy loop.

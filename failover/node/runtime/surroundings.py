@@ -111,8 +111,9 @@ class Surroundings:
     resolve: Resolve = resolve_by_system
     """Resolves a DNS name to IP addresses."""
     open_board: OpenMdns | None = None
-    """Starts mDNS, which members use to find each other after their addresses change. If this is None, a member
-    with a UDP transport uses the zeroconf package.
+    """A function that starts mDNS. Members use mDNS to find each other after their addresses change.
+
+    The default, None, selects the zeroconf package if the member has a UDP transport.
     """
     open_rendezvous: OpenLanSockets = UdpLanSockets
     """Opens the LAN sockets over which a short code is exchanged for a ticket."""

@@ -1,9 +1,11 @@
 """Helpers for trio: KeyboardInterrupt protection, and a nursery that unwraps single exceptions.
 
-Python raises KeyboardInterrupt wherever the main thread happens to be, for example after a log entry is appended
-but before its disk write is submitted. In protected code, trio defers the interrupt to a checkpoint in the main
-task, so Ctrl+C ends the member's `async with` block cleanly. Protection extends to callees, so only public entry
-points and the top-level functions of tasks need to be marked.
+Python can raise KeyboardInterrupt at any point in the main thread. For example, the interrupt could come between
+appending a log entry and submitting its disk write. If the running function is marked as protected, trio defers
+the interrupt to a checkpoint in the main task. Ctrl+C then ends the member's `async with` block cleanly.
+
+Everything that a protected function calls is protected too. Only public entry points and the top-level functions
+of tasks therefore need to be marked.
 """
 
 from __future__ import annotations
