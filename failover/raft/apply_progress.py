@@ -70,7 +70,7 @@ class ApplyProgress:
         log, timing = self._log, self._timing
         self._is_taking_snapshot = False
         if meta is None or meta.last_index <= log.snapshot_index:
-            return None  # storing failed, or a newer snapshot from the leader was installed first
+            return None  # the snapshot was not stored, or a newer one from the leader has replaced it
         assert meta.last_index <= self.applied_index
         log.snapshot = meta
         self._update()

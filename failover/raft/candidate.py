@@ -1,16 +1,21 @@
 """The election timer, and this member's campaigns.
 
-With each heartbeat, a member promises not to vote for a time. When that promise ends, the member waits a little
-longer and then campaigns. The extra delay depends on its rank, which is its position in the leader's list of
-preferred successors. After a lost or undecided round, the member backs off for a random time.
+With each heartbeat, a member promises not to vote for the length of its election timeout. When that promise ends,
+the member waits a little longer and then campaigns. The extra delay depends on the member's rank, which is its
+position in the leader's list of preferred successors. After a lost or undecided round, the member backs off for a
+random time.
 
-A campaign normally starts with a pre-vote. Two candidates skip the pre-vote, because they know that the leader has
-stopped: the target of a leadership transfer, and the best-ranked voter after a `ReleaseNotice`.
+A campaign normally starts with a pre-vote. A candidate skips the pre-vote in two cases, in which the leader is
+known to have stopped:
+
+- The candidate is the target of a leadership transfer.
+- The candidate is the best-ranked voter, and has received a `ReleaseNotice`.
 
 The delays of neighboring ranks differ by only milliseconds. On a slow link, several members can therefore start a
-pre-vote before they receive each other's requests. Each would win its pre-vote, and they would then split the real
-vote. To prevent this, a member abandons its own pre-vote when it grants one to a better candidate. A member gives
-way only once per term. Otherwise a better candidate that cannot win would block every other candidate.
+pre-vote before they receive each other's requests. Each member would win its pre-vote, and the real vote would be
+split. To prevent this, a member abandons its own campaign when it grants a pre-vote to a better candidate. A
+member does so only once per term, because the better candidate might be unable to win. That candidate would
+otherwise block every other campaign forever.
 """
 
 from __future__ import annotations
@@ -44,7 +49,10 @@ arrive after the election had ended.
 
 
 class CandidateRole:
-    """Runs this member's election campaigns. A method returns True to notify `Core` that the election is won."""
+    """Runs this member's election campaigns.
+
+    The methods that can decide an election return True if this member has won it.
+    """
 
     def __init__(self, state: MemberState, rng: Callable[[], float]) -> None:
         self._state = state
@@ -54,7 +62,7 @@ class CandidateRole:
         self._due = math.inf
         self._vote_timeout_s = VOTE_TIMEOUT_S
         self._pre_vote_timeout_s = 0.0
-        """The minimum duration of a pre-vote round. The value grows when responses arrive too late to count."""
+        """The minimum duration of a pre-vote round. It grows when a response arrives after its round ended."""
         self._pre_vote_began_at = -math.inf
         self._yielded_in_term = Term(0)
         self.quorum_loss: QuorumLoss | None = None
@@ -110,10 +118,13 @@ class CandidateRole:
     def on_pre_vote_request(
         self, candidate: MemberId, request: PreVoteRequest, withheld_until: float, now: float
     ) -> None:
-        """Respond with whether this member would vote for the candidate. Term, vote and promise do not change."""
+        """Answer a pre-vote request with whether this member would vote for the candidate.
+
+        Answering does not change this member's term, its vote or its promise not to vote.
+        """
         state, election = self._state, self.election
-        # With a stalled disk, refuse the pre-vote. This member could not store a real vote in time, so the
-        # election might fail and raise the term for nothing.
+        # Refuse the pre-vote if the disk is stalled, because this member could not store a real vote in time. The
+        # candidate might then raise the term, only to lose the election.
         if state.is_disk_stalled(now):
             withheld_until = max(withheld_until, now + state.timing.promise_s)
         is_newer, is_withheld = request.term > state.term, withheld_until > now
@@ -131,9 +142,9 @@ class CandidateRole:
     def on_response(
         self, stage: Stage, sender: MemberId, response: PreVoteResponse | VoteResponse, now: float
     ) -> bool:
-        """Count a vote or pre-vote response, and return True if it wins the election.
+        """Count a vote or pre-vote response, and return True if this member has now won the election.
 
-        Responses to earlier rounds are not counted, and only adjust timeouts.
+        A response to an earlier round is not counted. It is used only to adjust timeouts.
         """
         election = self.election
         if election is not None and election.is_answered_by(stage, response):
@@ -142,9 +153,9 @@ class CandidateRole:
         if election is not None and response.request_term == election.term:
             election.unresponsive -= {sender}  # a late pre-vote response shows that the voter is reachable
         elif stage is Stage.PRE_VOTE and response.request_term == self._state.term + 1:
-            # The response arrived after its pre-vote round had ended, so make future rounds longer. A round plus
-            # its backoff must take longer than a round trip. Otherwise competing candidates never finish an
-            # election.
+            # The response arrived after its pre-vote round had ended, so make future rounds longer. Otherwise a
+            # candidate on a slow link would always begin a new round before the responses to the previous round
+            # arrive. Competing candidates would then never finish an election.
             needed_s = min(2 * (now - self._pre_vote_began_at), self._state.timing.promise_max_s)
             self._pre_vote_timeout_s = max(self._pre_vote_timeout_s, needed_s)
         return False
@@ -167,7 +178,7 @@ class CandidateRole:
         if not may_host or not is_current or state.leader == state.me or self.election is not None:
             return
         state.promise.void(message.release.term)
-        # If this member cannot campaign yet, it ignores the request, and the leader will retransmit it.
+        # Ignore the message if this member cannot campaign yet. The leader will retransmit it.
         if state.promise.withheld_until() <= now and not self._is_busy(now):
             self._begin_vote(now, message.release, frozenset())
 
@@ -193,10 +204,10 @@ class CandidateRole:
     def has_vote(self) -> bool:
         """Return whether this member is a voter in any membership that may still be in force.
 
-        This includes a member whose demotion is not committed yet. Such a member may hold the only copy of the
-        entry that demotes it. Its log is then the most up to date, so no other member can win an election. The
-        member must therefore campaign, although its own vote does not count (Raft dissertation, 4.2.2 and figure
-        4.6).
+        A demoted member still counts as a voter until its demotion is committed, because it may have to campaign.
+        Suppose that this member holds the only copy of the entry that demotes it. Its log is then the most up to
+        date, so no other member can win an election. This member must campaign, even though its own vote does not
+        count (Raft dissertation, 4.2.2 and figure 4.6).
         """
         state = self._state
         return any(state.me in each.all_voters for each in state.log.possible_memberships(state.commit_index))
@@ -204,13 +215,14 @@ class CandidateRole:
     def is_vote_needed(self, now: float) -> bool:
         """Return whether this member should delay closing until a leader has demoted it to learner.
 
-        The member should wait if the cluster may still need its vote, and if there is a leader to demote it. A
-        leader that was in contact a moment ago is enough, because the new leader is briefly unknown after a
-        leadership transfer.
+        The member should wait if the cluster may still need its vote, and if there is a leader to demote it.
+        Recent contact with any leader is enough, because no leader is known for a moment after a leadership
+        transfer.
 
-        The member waits until it knows that the demotion is committed. Before that, the leader could crash without
-        having stored the entry. The leader would then restart in the joint membership, in which this member still
-        votes. In a cluster of two, the leader could not form a quorum alone.
+        The member waits until it knows that the demotion is committed. Until then, the leader could crash without
+        having stored the entry that completes the demotion. After a restart, the leader would still count this
+        member as a voter. In a cluster of two, the leader would then have no quorum if this member had already
+        closed.
         """
         state = self._state
         had_leader_recently = now - state.leader_heard_at < state.timing.promise_max_s
@@ -235,7 +247,8 @@ class CandidateRole:
             self._due = now + self._backoff_s()
             if now - max(state.leader_heard_at, state.promise.until()) > FORGET_LEADER_S:
                 state.leader = None
-                # This member sends no vote requests, so it reports only itself as reachable.
+                # This member cannot campaign, so it cannot find out which voters are reachable. Report all other
+                # voters as missing.
                 if membership is not None:
                     missing = membership.all_voters - {state.me}
                     self.quorum_loss = QuorumLoss(len(membership.all_voters) - len(missing), missing)

@@ -1,12 +1,12 @@
-"""One member's Raft state machine: inputs go in, and one `Effects` value comes out.
+"""One member's Raft state machine. It takes inputs, and returns the actions to perform as `Effects`.
 
 The caller invokes any number of input methods, such as `receive`, `tick`, `propose` and `on_stored`. It then calls
 `take_effects` to get the actions that it must perform, such as sending messages and writing to disk. The core is
 deterministic, because the caller supplies both the time and the random numbers.
 
 `Core` compares terms and makes every change of role. It delegates the work within each role to a private object.
-State that is valid for only one election, or for one term as leader, lives in an object that is discarded
-afterward. Two fields determine the current role:
+Each election round and each term as leader gets a new object, so no stale state carries over. Two fields determine
+the current role:
 
     role             _candidate_role.election   _leader_role
     follower         None                       None
@@ -14,8 +14,8 @@ afterward. Two fields determine the current role:
     candidate        a vote                     None
     leader           None                       set
 
-Every input first checks whether the lease has expired, so a process that was paused stops being the host before it
-does anything else.
+Every input method first checks whether the leader's lease has expired. A host that resumes after a long pause
+therefore stops hosting before it does anything else.
 """
 
 from __future__ import annotations
@@ -152,7 +152,8 @@ class Core:
     def leader_contact(self, now: float) -> tuple[float, float]:
         """Return the time of the last contact with a leader, and the current election timeout.
 
-        The timeout is the length of this member's latest promise not to vote. On the leader, the time is `now`.
+        If this member is the leader, the time of the last contact is `now`. The election timeout is the length of
+        this member's latest promise not to vote.
         """
         state = self._state
         return state.leader_heard_at if self._leader_role is None else now, state.promise.granted_s
@@ -221,8 +222,8 @@ class Core:
     def receive_exit_notice(self, secret: bytes, now: float) -> bool:
         """Handle a report that the leader's process has died, and return whether the report is genuine.
 
-        The leader's watchdog process sends `secret` when the leader dies. The datagram is not authenticated, so
-        `secret` is checked against the hash that the current leader announced earlier.
+        The report comes from the leader's watchdog process, in a datagram that is not authenticated. The report is
+        genuine if the hash of `secret` equals the hash that the current leader announced earlier.
         """
         self._check_lease(now)
         is_valid = self._follower_role.is_exit_notice(secret)
@@ -263,12 +264,19 @@ class Core:
     ) -> Entry | None:
         """Begin a membership change that results in exactly these voters and learners.
 
-        The first log entry of the change carries `command`, which the core does not interpret. Ids in
-        `new_witnesses` become witnesses, unless they are already members.
+        The first log entry of the change carries `command`, which the core does not interpret. The members in
+        `new_witnesses` are added as witnesses. An existing member never becomes a witness.
+
+        The change is refused in these cases:
+
+        - This member is not the leader, or would no longer be a voter.
+        - Another membership change or a leadership transfer is in progress.
+        - This leader has not committed an entry in its own term yet.
+        - All the new voters would be witnesses.
+        - This leader would have no valid lease under the new voters.
 
         Returns:
-            The first entry of the change, or None if it cannot begin now: this member is not the leader, another
-                change is in progress, the lease would not hold, or this member would lose its own vote.
+            The first entry of the change, or None if the change is refused.
         """
         self._check_lease(now)
         if self._leader_role is None:
@@ -285,11 +293,11 @@ class Core:
     def read(self, now: float) -> int | None:
         """Begin a linearizable read that does not rely on clocks.
 
-        A quorum must first confirm that this member is still the leader. The result then appears in
-        `Effects.reads`.
+        The read completes once a quorum has confirmed that this member is still the leader. A `ReadAnswer` then
+        appears in `Effects.reads`.
 
         Returns:
-            A number that identifies the result, or None if the read is refused immediately.
+            The number that the `ReadAnswer` will carry, or None if the read is refused immediately.
         """
         self._check_lease(now)
         return self._leader_role.begin_read() if self._leader_role is not None else None
@@ -350,8 +358,9 @@ class Core:
         if self._candidate_role.is_vote_needed(now):
             must_wait = not (is_overdue and state.timing.voters_kept > 1)
         else:
-            # The leader may already be promoting this member to voter. A voter that has closed could cost the
-            # cluster its quorum. Wait until the leader confirms that no promotion is pending.
+            # This member is not a voter, but the leader might be promoting it right now. If this member closed and
+            # then became a voter, the cluster could lose its quorum. Wait until the leader confirms that no
+            # promotion is pending.
             must_wait = state.leader is not None and not self._follower_role.is_dismissed and not is_overdue
         if must_wait:
             self._follower_role.announce_closing()
@@ -405,12 +414,12 @@ class Core:
     def begin_generation(self, command: bytes, now: float) -> Entry:
         """Force recovery from quorum loss, by appending a membership that contains only this member.
 
-        This is the only operation that breaks Raft's rules. The other members may have committed entries that this
-        member lacks, so the cluster's history forks. Each branch of the history is called a generation. The caller
-        must never again pass a message from the old generation to this core.
+        This is the only operation that breaks Raft's rules. The other members might have committed entries that
+        this member lacks, so the cluster's history forks. Each branch of the history is called a generation. After
+        this call, the caller must discard all messages from the old generation.
 
-        This member keeps its uncommitted entries, because other members may have committed them. It then wins an
-        election as the only voter, and commits its whole log.
+        This member keeps its whole log. Even entries that look uncommitted here might have been committed by other
+        members. This member then wins an election as the only voter, and commits every entry.
         """
         assert not self.recovery_blocker(now)
         state = self._state
@@ -424,9 +433,9 @@ class Core:
     # --- completions of effects ---
 
     def on_stored(self, number: int, now: float) -> bool:
-        """Record that all writes up to `number` are durable.
+        """Record that the disk write with this `number` is durable, along with all earlier writes.
 
-        Returns True if `take_effects` may now have new actions for the caller.
+        Returns True if the caller should call `take_effects`, because there may be new actions to perform.
         """
         self._check_lease(now)
         state, disk = self._state, self._state.disk_progress
@@ -476,7 +485,10 @@ class Core:
         self._state.installing = None
 
     def on_snapshot_sent(self, member: MemberId, now: float, *, arrived: bool) -> None:
-        """Record whether a snapshot reached `member`, which may still crash before storing it."""
+        """Record whether a snapshot has reached `member`.
+
+        Arrival does not guarantee that `member` stores the snapshot, because `member` could crash first.
+        """
         self._check_lease(now)
         if self._leader_role is not None:
             self._leader_role.replication.on_snapshot_sent(member, now, arrived=arrived)
@@ -589,8 +601,9 @@ class Core:
         if request.term >= state.term:
             if request.release is not None:
                 state.promise.void(request.release.term)
-            # While its promise not to vote lasts, this member does not even adopt the candidate's term. A higher
-            # term would reach the leader and force it to step down, even though its lease is still valid.
+            # While this member's promise not to vote lasts, refuse the vote and do not adopt the candidate's term.
+            # Otherwise this member's next response to the leader would carry the higher term. The leader would
+            # then step down, even though its lease is still valid.
             retry_after_s = max(0.0, self._vote_withheld_until(now) - now)
             if not retry_after_s:
                 self._observe_term(request.term, now)
@@ -613,7 +626,8 @@ class Core:
 
     def _vote_withheld_until(self, now: float) -> float:
         if self._leader_role is not None and not self._leader_role.has_released:
-            # A leader does not vote. Ask the candidate to retry later, when this leader may have lost its lease.
+            # A leader does not vote. Ask the candidate to retry after one election timeout, because this member
+            # might no longer be the leader by then.
             return now + self._state.timing.promise_s
         return self._state.promise.withheld_until()
 

@@ -1,9 +1,12 @@
 """Tracks what has to be written, what is being written and what is durable.
 
-Writes complete asynchronously and in order. While a write is pending, the log may be truncated and new entries may
-take the same indexes. The completion of the old write must not mark those new entries as durable. A truncation
-therefore also lowers the last index recorded for each pending write. (This is the ABA problem of etcd's
-asynchronous storage writes.)
+Writes complete asynchronously and in order. Each pending write records the last log index that it will make
+durable.
+
+While a write is pending, the log can be truncated, and new entries can reuse the same indexes. Those new entries
+are not part of the pending write, so its completion must not mark them as durable. A truncation therefore also
+lowers the index that each pending write has recorded. (In etcd's asynchronous storage writes, this hazard is known
+as the ABA problem.)
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ class _Pending:
 
 
 class DiskProgress:
-    """Collects the changes to the log and the hard state into one `Write` at a time."""
+    """Batches changes to the log and to the `HardState` into disk writes, and tracks which are durable."""
 
     def __init__(self, log: Log) -> None:
         self._log = log
@@ -80,7 +83,7 @@ class DiskProgress:
         self._compact_to = index
 
     def on_restored(self, index: LogIndex) -> None:
-        """Record that a stored snapshot from the leader, which ends at `index`, has replaced log entries."""
+        """Record that a snapshot from the leader is on disk, and has replaced the log up to `index`."""
         self._handed_out = self._log.last_index
         self.durable_index = max(min(self.durable_index, self._log.last_index), index)
 

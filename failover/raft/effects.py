@@ -14,10 +14,10 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 
 COALESCE_AFTER = 5
-"""Once this many messages are queued, a new heartbeat response replaces the previous response.
+"""The outbox length at which a new heartbeat response starts to replace the previous one.
 
-With a shorter queue, every heartbeat gets its own response. Otherwise the leader would assume that the unanswered
-heartbeats were lost.
+While fewer messages are queued, every heartbeat gets its own response. Responses are dropped only under a backlog,
+because the leader treats an unanswered heartbeat as lost.
 """
 
 
@@ -50,7 +50,7 @@ class HardState:
     promise_ceiling_s: float = 0.0
     """An upper bound on the length of every promise not to vote that this member has made.
 
-    A restart erases the promises themselves, so the restarted member does not vote for this long.
+    The promises themselves are not stored. After a restart, the member therefore waits this long before it votes.
     """
 
 
@@ -158,7 +158,8 @@ class Outbox:
         """If many messages are queued, drop the previous heartbeat response that `response` supersedes.
 
         After this process has been paused for several seconds, its socket holds hundreds of heartbeats. Answering
-        each would flood the leader and delay the other members' responses, on which its lease depends.
+        every heartbeat would flood the leader. The flood would delay the other members' responses, which the
+        leader needs to renew its lease.
         """
         for queued in (self.messages_now, self.messages_after_store):
             if len(queued) >= COALESCE_AFTER:

@@ -19,7 +19,7 @@ RETRANSMIT_MAX_S = 0.1
 The interval starts at `RETRANSMIT_FIRST_S` and doubles with each retransmission.
 """
 UNRESPONSIVE_TIMEOUT_S = 0.020
-"""The time left in an election round once the candidate cannot win without an unresponsive voter."""
+"""How much longer a candidate waits for votes once it can win only with an unresponsive voter's vote."""
 
 
 class Stage(Enum):
@@ -55,11 +55,11 @@ class Election:
         self.unresponsive = unresponsive
         """The voters that did not respond to the pre-vote, and are probably unreachable."""
         self._yield_s = yield_s
-        """Extra seconds to wait before asking a voter again, after its promise not to vote has ended.
+        """The extra delay, in seconds, before retrying a voter that refused because it had promised not to vote.
 
-        That voter may start its own campaign at that moment, and should win if it has the better rank. Without the
-        delay, both members could campaign at once. Each would get the other's pre-vote, and they would split the
-        real vote.
+        The delay starts when that voter's promise ends. At that moment, the voter might start its own campaign,
+        which should win if the voter has the better rank. Without the delay, both members could campaign at once.
+        Each member would grant the other's pre-vote, and the real vote would be split.
         """
         self._granted: set[MemberId] = {state.me} if stage is Stage.PRE_VOTE else set()
         self._refused: set[MemberId] = set()
@@ -145,9 +145,9 @@ class Election:
         if self.stage is Stage.PRE_VOTE:
             state.send_now(voter, PreVoteRequest(self.term, last_index, last_term))
         else:
-            # The request describes the candidate's log, so that log must be durable first. Otherwise the candidate
-            # could crash, lose entries and campaign again in the same term. It could then count a delayed vote
-            # that was granted for its earlier, longer log. The request need not wait for the candidate's own vote
-            # to be written.
+            # The request describes the candidate's log, so send it only once that log is durable. Otherwise the
+            # candidate could crash, lose entries and campaign again in the same term. It could then win with a
+            # delayed vote that was granted on the basis of the lost entries. The request waits only for the log,
+            # and not for the candidate's own vote to be stored.
             send = state.send_now if state.disk_progress.durable_index == last_index else state.send_after_store
             send(voter, VoteRequest(self.term, last_index, last_term, self._release))

@@ -55,7 +55,10 @@ class FollowerRole:
             state.send_after_store(sender, AppendResponse(state.term, False, index))
 
     def on_heartbeat(self, sender: MemberId, message: Heartbeat, now: float) -> None:
-        """Reply to a heartbeat with a promise not to vote, capped at the maximum length stored on disk."""
+        """Reply to a heartbeat with a promise not to vote.
+
+        The length of the promise never exceeds the limit that this member has stored on disk.
+        """
         state, policy = self._state, self._state.policy
         requested_s = min(message.promise_s, state.timing.promise_max_s)
         self._dismissed_in_term = message.term if state.is_leaving and requested_s == 0 else Term(0)
@@ -74,15 +77,16 @@ class FollowerRole:
             now < policy.deprioritized_until,
         )
         state.out.coalesce(sender, response)
-        # The response depends on two stored values: the term, and the limit on promise length. `grant` only uses a
-        # limit that is already on disk. If the term is on disk too, the response need not wait for other writes.
+        # Before the response is sent, the term and the limit on promise length must both be on disk. The limit
+        # always is, because `grant` uses only the stored limit. The response therefore has to wait only if the
+        # term is not on disk yet.
         if state.disk_progress.vote_is_durable:
             state.send_now(sender, response)
         else:
             state.send_after_store(sender, response)
 
     def on_announcement(self, message: RankingNotice | ExitCommitment) -> None:
-        """Store the leader's ranking of the members, or the hash that verifies a report of its crash."""
+        """Store the leader's ranking of the members, or the hash for verifying that the leader has crashed."""
         if isinstance(message, RankingNotice):
             self._state.policy.fitness.order = message.members
         else:
@@ -97,7 +101,7 @@ class FollowerRole:
 
     @property
     def is_dismissed(self) -> bool:
-        """Whether the leader knows that this member is closing, and will not make it a voter."""
+        """Whether the leader has confirmed that this closing member will not be promoted to voter."""
         return self._dismissed_in_term == self._state.term
 
     def announce_closing(self) -> None:
@@ -140,7 +144,11 @@ class FollowerRole:
         self._acknowledge(sender, max(matched, state.commit_index))
 
     def on_snapshot(self, sender: MemberId, message: InstallSnapshot) -> None:
-        """Handle a fully received snapshot: install it, store it (on a witness), or just acknowledge it."""
+        """Handle a snapshot that has been received in full.
+
+        The snapshot is installed if it goes beyond this member's commit index. An older snapshot is only
+        acknowledged, except that a witness may also store it.
+        """
         state = self._state
         if state.installing is not None or state.keeping is not None:
             # Only one received snapshot can be held at a time, so ignore this one. The leader will send it again.
@@ -149,9 +157,9 @@ class FollowerRole:
         if meta.last_index > state.commit_index:
             state.installing = state.out.install_snapshot = meta
             return
-        # A witness takes no snapshots of its own, so it needs the leader's snapshot to compact its log. It keeps
-        # that snapshot only if all the entries that the snapshot covers are durable here. Otherwise the stored log
-        # would have a gap.
+        # A witness takes no snapshots of its own, so it needs the leader's snapshot to compact its log. The
+        # witness stores the snapshot only if its own log is durable up to the snapshot's last entry. Otherwise
+        # there would be a gap in the stored log.
         usable_index = min(state.apply_progress.applied_index, state.disk_progress.durable_index)
         if state.is_witness and state.log.snapshot_index < meta.last_index <= usable_index:
             state.keeping = state.out.keep_snapshot = meta

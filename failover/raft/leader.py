@@ -2,19 +2,19 @@
 
 A member creates a new `LeaderRole` each time it is elected, so no state in this object can affect a later term.
 
-Being the leader is not the same as being the host. A leader becomes the host at most once per term, and only when
-three conditions hold:
+The leader is not automatically the host, which is the member that runs the application's server function. A leader
+becomes the host at most once per term, and only when three conditions hold:
 
-- The no-op entry that it appended after its election is committed and applied.
-- It holds the lease.
-- No earlier server function of this member is still running.
+- The no-op entry that the leader appended after its election is committed and applied.
+- The leader holds the lease.
+- This member's previous server function, if any, has exited.
 
 A leadership transfer (Raft dissertation, 3.10) has three phases:
 
-    waiting    The host keeps running until no membership change is in progress and the target is nearly caught
-               up. In this phase, the transfer can still be abandoned without any effect.
-    stopped    The host has stopped. Its server function is exiting while the target receives the last entries.
-               Some member must now take over, so any voter that has the whole log may replace a slow target.
+    waiting    The host keeps running. The phase ends once the target is nearly caught up and no membership change
+               is in progress. Until then, the transfer can be abandoned without any effect.
+    stopped    The host has stopped. Its server function exits, and the target receives the last entries. There is
+               no way back, so a slow target can be replaced by any voter that has the whole log.
     released   The voters are freed from their promises not to vote, and the target has been asked to campaign.
 """
 
@@ -50,11 +50,11 @@ It is longer than usual because there may be many such learners: a member that h
 HEARTBEAT_ATTEMPTS = 4
 """The maximum number of retransmissions of an unanswered heartbeat between two regular heartbeats."""
 COMMITMENT_ACKS = 3
-"""How many heartbeats a member must answer before the leader stops sending `ExitCommitment` with them.
+"""The leader sends `ExitCommitment` with each heartbeat until a member has answered this many heartbeats.
 
-A member needs `ExitCommitment` to verify a report of the leader's crash. The message has no acknowledgement of its
-own, so the leader repeats it. The repetition is limited because older versions of the library log each copy as an
-unknown message.
+`ExitCommitment` carries the hash with which a member verifies a report that the leader has crashed. The message is
+never acknowledged, so the leader repeats it. The leader does not repeat it forever, because older versions of the
+library log each copy as an unknown message.
 """
 
 
@@ -65,7 +65,7 @@ class Transfer:
     target: MemberId
     expires_at: float
     to_any: bool
-    """Whether another voter may replace the target."""
+    """Whether the leader is free to switch to a different voter as the target of this transfer."""
     stopped: bool = False
     released: bool = False
     release_at: float = math.inf
@@ -107,7 +107,7 @@ class LeaderRole:
 
     @property
     def has_released(self) -> bool:
-        """Whether this leader has allowed the voters to elect its successor before their timeouts expire."""
+        """Whether this leader, during a leadership transfer, has freed the voters to elect its successor."""
         return self.transfer is not None and self.transfer.released
 
     @property
@@ -175,7 +175,7 @@ class LeaderRole:
         self.replication.tick(now)
         self._consider_transfer(now)
         if self.has_released:
-            return True  # send no heartbeats, because the voters must stay free to elect the successor
+            return True  # send no heartbeats, which would make the voters promise again not to vote
         if now >= self._next_round:
             # Keep to the heartbeat schedule when a tick is slightly late. After a longer stall, skip the missed
             # heartbeats instead of sending them in a burst.
@@ -252,9 +252,9 @@ class LeaderRole:
             progress.commitment_acks += 1
         if message.round <= self.lease.round:
             self.reads.record_response(sender, message.round)
-        # A member can make only short promises not to vote until it has stored a higher limit on disk. A lease
-        # based on such a short promise would expire before the next heartbeat. Ignore the promise, and retransmit
-        # the heartbeat.
+        # A follower caps its promises not to vote at a limit that it has stored on disk. Until the follower has
+        # stored a higher limit, a promise can be so short that the lease would expire before the next heartbeat.
+        # Ignore such a promise, and retransmit the heartbeat.
         is_too_short = 0 < message.promise_s < self._state.timing.promise_s / 2
         sent_at = self.lease.record_promise(sender, message.round, 0.0 if is_too_short else message.promise_s)
         if sent_at is not None:
@@ -300,7 +300,10 @@ class LeaderRole:
         return state.policy.promise_length.seconds(round_trip_s, now)
 
     def _may_dismiss(self, member: MemberId, progress: Progress) -> bool:
-        """Return whether `member` is closing and is not a voter in any membership that may be in force."""
+        """Return whether `member` wants to close, and its vote is no longer needed.
+
+        A vote is needed as long as the member is a voter in any membership that might still be in force.
+        """
         state = self._state
         return progress.is_leaving and not any(
             member in each.all_voters for each in state.log.possible_memberships(state.commit_index)
@@ -312,7 +315,7 @@ class LeaderRole:
     def resend_commitment(self, member: MemberId) -> None:
         """Send `ExitCommitment` to `member` again, along with the next heartbeats.
 
-        The member needs that message to verify a report of this leader's crash.
+        That message carries the hash with which `member` verifies a report that this leader has crashed.
         """
         if (progress := self.replication.progress.get(member)) is not None:
             progress.commitment_acks, progress.first_commitment_round = 0, self.lease.round + 1
@@ -320,7 +323,10 @@ class LeaderRole:
     # --- reads ---
 
     def read_index(self, now: float) -> LogIndex | None:
-        """Return the commit index for a linearizable read, or None if the lease does not allow one now."""
+        """Return the commit index for a linearizable read, or None if the read is not safe right now.
+
+        The read relies on this leader's lease, and needs no confirmation from a quorum.
+        """
         return self._state.commit_index if self._may_read() and self.lease.until(self.membership) > now else None
 
     def begin_read(self) -> int | None:
@@ -350,17 +356,18 @@ class LeaderRole:
     ) -> Entry | None:
         """Begin a membership change that results in these voters and learners.
 
-        Returns the first log entry of the change, or None if the change cannot begin now.
+        Returns the first log entry of the change, or None if the change cannot begin now. The main rules are:
 
-        Only one change runs at a time. No change begins until this leader has committed an entry in its own term.
-        This second rule fixes a bug that was found in Raft's single-server changes in 2015, and that also affects
-        joint consensus. A change is also refused if this leader would have no valid lease under the new quorum.
+        - Only one change can be in progress at a time.
+        - This leader must first have committed an entry in its own term. This rule fixes a bug that was found in
+          Raft's single-server changes in 2015. The same bug affects joint consensus.
+        - This leader must still have a valid lease under the new voters.
         """
         current = self.membership
         if not self.has_committed_in_term or self.is_changing_membership or self.transfer is not None:
             return None
         if self._state.me not in voters or not voters - current.witnesses - (new_witnesses - current.members):
-            return None  # refuse to demote this leader, or to leave only witnesses as voters
+            return None  # this leader must stay a voter, and at least one voter must not be a witness
         if voters == current.voters:
             return self._append(command, current.with_learners(learners, new_witnesses))
         joint = current.enter_joint(voters, learners, new_witnesses)
@@ -398,7 +405,7 @@ class LeaderRole:
             return
         if self._is_caretaker:
             must_transfer = self.has_committed_in_term
-        else:  # transfer leadership if an earlier server function takes too long to exit
+        else:  # this leader cannot host until its previous server function exits, so limit that wait
             is_unwinding = not state.host_is_stopped and state.host_term is None
             must_transfer = is_unwinding and now > self.policy.elected_at + state.timing.hand_over_s
         if must_transfer:
@@ -419,7 +426,8 @@ class LeaderRole:
         if is_ineligible or (now >= transfer.expires_at and not transfer.released):
             state.policy.failed_transfers.add(transfer.target, now)
             self.transfer = None
-            return not transfer.stopped or self._is_witness  # a witness tries again with another target
+            # A witness stays leader, so that it can try another target.
+            return not transfer.stopped or self._is_witness
         if not transfer.stopped:
             self._stop_for_transfer(transfer, now)
         if transfer.stopped and not transfer.released:

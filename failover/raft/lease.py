@@ -2,35 +2,36 @@
 
 Raft allows at most one leader per term, but a deposed leader can keep running until it learns of the new term.
 That is harmless for the log. A host, however, runs a server function that has side effects outside the log. A host
-must therefore stop before its successor can be elected, even if it receives no messages at all.
+must therefore stop before its successor can be elected, even if the host receives no messages at all.
 
-Each heartbeat asks its receiver for a promise: not to vote, even for itself, for P seconds. The leader holds a
-lease while the promises of a quorum last. To allow for clock drift, the leader relies on only `LEASE_FRACTION` of
-each promise.
+Each heartbeat asks the follower to promise that it will not vote for P seconds, not even for itself. The leader
+holds a lease as long as a quorum is bound by such promises. To allow for clock drift, the leader relies on only
+`LEASE_FRACTION` of each promise.
 
-A new leader needs the votes of a quorum, and any two quorums share a member. That member votes only after its
-promise has ended. The old lease is therefore over before a new leader can be elected. (Compare Raft, section 8,
-and Gray and Cheriton 1989.)
+A new leader needs the votes of a quorum, and any two quorums share a member. At least one of the new leader's
+voters therefore made a promise that backs the old lease. That voter does not vote until its promise has ended, and
+by then the old lease is over. (Compare Raft, section 8, and Gray and Cheriton 1989.)
 
     leader      sends heartbeat |------- lease: 0.81 P -------|
     follower        receives it    |----------- promise: P -----------| may vote
 
 The leader measures a promise from when it sent the heartbeat. The follower measures the same promise from when it
-received the heartbeat. Network delay can therefore only shorten the lease. The clocks need not be synchronized, as
-long as they run at about the same rate. The host stops `Timing.margin_s` before the lease ends. During joint
-consensus, the lease needs promises from a majority of the old voters and a majority of the new voters.
+received the heartbeat. Network delay therefore never makes the lease outlast the promise. The clocks need not be
+synchronized, as long as they run at about the same rate. The host stops `Timing.margin_s` before the lease ends.
+During joint consensus, the lease needs promises from a majority of the old voters and a majority of the new
+voters.
 
 Promises must survive a restart, but writing each one to disk would add an fsync to every heartbeat. Instead, a
-member stores an upper limit on the length of its promises, called the ceiling. It never promises more than the
-stored ceiling. After a restart, it waits for that long before it votes.
+member stores an upper limit on the length of its promises, called the ceiling. The member never promises more than
+the stored ceiling. After a restart, the member waits for the length of the ceiling before it votes.
 
-A release is proof that the leader of a term will never act as host again. It lets a leadership transfer or a crash
-recovery proceed without waiting for the promises to end. Either the leader sends the release after its server
-function has stopped, or its watchdog reports that the leader's process has died.
+A release is proof that the leader of a term will never act as host again. After a release, a new leader can be
+elected without waiting for the promises to end. A release has two possible sources. The leader sends one after its
+server function has stopped, and the leader's watchdog sends one when the leader's process has died.
 
-The leases of all earlier terms must have ended before that leader could be elected. A release therefore cancels
-every promise made in its term or earlier, including promises that a restarted member has forgotten. It never
-cancels a promise made in a later term.
+A release also shows that the leases of all earlier terms are over. Otherwise the released leader could not have
+been elected. A release therefore cancels every promise made in its term or earlier, including promises that a
+restarted member has forgotten. A release never cancels a promise made in a later term.
 """
 
 from __future__ import annotations
@@ -42,11 +43,15 @@ from failover.raft.membership import Membership
 from failover.raft.timing import LEASE_FRACTION, Timing
 
 ROUNDS_KEPT = 256
-"""The number of recent heartbeat rounds whose send time is kept. Older responses do not renew the lease."""
-CEILING_HEADROOM = 1.25
-"""When a leader requests a promise above the stored limit, the new limit is this multiple of the request.
+"""The leader remembers when it sent each of this many recent heartbeat rounds.
 
-Jitter often makes the next request slightly longer. The headroom avoids another disk write in that case.
+A response to an older round does not renew the lease.
+"""
+CEILING_HEADROOM = 1.25
+"""The factor by which a raised limit on promise length exceeds the length that the leader requested.
+
+A member must write the limit to disk each time it raises the limit. Jitter often makes the leader's next request
+slightly longer, and the headroom avoids another write in that case.
 """
 
 
@@ -61,21 +66,23 @@ class Promise:
         self._until = restarted_at + ceiling_s
         """When the last promise ends. After a restart this is unknown, so the longest possible one is assumed."""
         self._term = term
-        """The latest term in which this member may have made a promise."""
+        """An upper bound on the term in which this member last promised not to vote."""
         self.granted_s = 0.0
         """The length of the most recent promise not to vote, in seconds."""
         self.released_term = Term(0)
-        """The latest term whose leader is known to have stopped.
+        """The latest term whose leader is known to have stopped hosting for good.
 
-        Promises not to vote that were made in that term or earlier are canceled.
+        If this member promised not to vote in that term or an earlier one, the promise no longer applies.
         """
         self.unwinding_until = -math.inf
         """The time until which a former host must not vote, because its server function is still exiting.
 
-        This is the end of the member's former lease. The value becomes -inf once the server function has exited.
+        This is when the member's lease would have ended. The value becomes -inf once the server function has
+        exited.
 
-        A leader is part of the quorum that backs its own lease. If it voted before that lease ended, it could help
-        to elect a new host while its own server function was still running.
+        A leader counts itself in the quorum that backs its lease, so it is bound like every other member of that
+        quorum. By voting earlier, it could help to elect a new host while its own server function was still
+        running.
         """
 
     def grant(self, term: Term, asked_s: float, now: float) -> float:
@@ -104,7 +111,10 @@ class Promise:
         return max(self.until(), self.unwinding_until)
 
     def raise_ceiling(self, asked_s: float, max_s: float) -> bool:
-        """Raise the limit on promise length if `asked_s` exceeds it. Return True if it must be stored."""
+        """Begin to raise the limit on promise length, if the requested length `asked_s` exceeds the limit.
+
+        Returns True if there is a new limit, which the caller must write to disk.
+        """
         is_pending = self.ceiling_written_s > self.ceiling_s
         if is_pending or asked_s <= self.ceiling_s or self.ceiling_s >= max_s:
             return False
@@ -166,8 +176,8 @@ class Lease:
     def until(self, membership: Membership) -> float:
         """Return when the lease ends under `membership`.
 
-        The leader counts itself as a voter whose promise not to vote never ends. This is safe because a leader
-        does not vote, and it stops hosting at the same moment as it stops leading.
+        The leader counts itself toward the quorum, as if it had promised never to vote. This is safe because a
+        member does not vote while it is the leader. When it stops being the leader, it also stops hosting.
         """
         if self._known is None or self._known[0] is not membership:
             self._known = (membership, membership.quorum_value(self._backing))
@@ -178,7 +188,7 @@ class Lease:
         return self.until(membership) - self._margin_s
 
     def expires_at(self, membership: Membership, now: float) -> float:
-        """Return when this leader must step down, unless heartbeat responses extend its lease first."""
+        """Return when this leader must step down if it receives no more heartbeat responses."""
         usable = self.until(membership) - self._margin_s
         if self._held:
             return usable

@@ -1,10 +1,15 @@
-"""The log in memory: the entries since the last compaction, and the memberships that they set.
+"""The in-memory log: the entries since the last compaction, and the membership changes among them.
 
-    base_index <= snapshot_index <= applied_index <= commit_index <= last_index, and durable_index <= last_index
+The log indexes always satisfy these invariants:
 
-`base_index` is the entry just before the first one in memory. It has been compacted, but its term is still known.
-No method takes time in proportion to the length of the log; compaction takes amortized time in proportion to the
-number of entries that it deletes.
+    base_index <= snapshot_index <= applied_index <= commit_index <= last_index
+    durable_index <= last_index
+
+`base_index` is the index just before the first entry in memory. The entry at that index has been compacted, but
+its term is still known.
+
+No method takes time proportional to the length of the log. The amortized cost of compaction is proportional to the
+number of deleted entries.
 """
 
 from __future__ import annotations
@@ -66,11 +71,12 @@ class Log:
     def __init__(self, snapshot: SnapshotMeta | None, entries: Iterable[Entry]) -> None:
         stored = list(entries)
         self.snapshot = snapshot
-        """The position of the stored snapshot."""
+        """The metadata of the stored snapshot, such as its last log index. None if there is no snapshot."""
         self._memberships = [MembershipAt(snapshot.membership_index, snapshot.membership)] if snapshot else []
         if stored and snapshot is not None and stored[0].index <= snapshot.last_index:
-            # The stored log overlaps the snapshot. The base is the entry just before the first one in memory, and
-            # its term must be known. No term is known before `stored[0]`, so that entry becomes the base.
+            # The stored log overlaps the snapshot. The log must know the term at `base_index`, which is the index
+            # just before its first entry. The term of the entry before `stored[0]` is unknown, so drop `stored[0]`
+            # and use its index as `base_index`.
             self._reset(stored[0].index, stored.pop(0).term)
         else:
             self._reset(self.snapshot_index, snapshot.last_term if snapshot else Term(0))
@@ -80,10 +86,10 @@ class Log:
 
     def _reset(self, base_index: LogIndex, base_term: Term) -> None:
         self.base_index = self.last_index = self._origin = base_index
-        """`_origin` is the log index of the entry just before `_entries[0]`.
+        """`_origin` is the log index just before that of `_entries[0]`.
 
-        `_origin` equals `base_index`, unless `_entries` still starts with placeholders for compacted entries. In
-        that case, `_origin` is lower.
+        `_origin` normally equals `base_index`. It is lower while `_entries` starts with placeholders for compacted
+        entries.
         """
         self.base_term = base_term
         self._entries: list[Entry] = []
@@ -195,8 +201,8 @@ class Log:
         """Drop the entries up to `index`, which the snapshot covers."""
         term, count = self.term_at(index), index - self._origin
         assert self.base_index <= index <= self.snapshot_index and term is not None
-        # Deleting the front of the list moves all remaining entries, so insert placeholders instead, and delete
-        # them only once they fill half of the list.
+        # Deleting from the front of a list is slow, because all remaining items move. Overwrite the compacted
+        # entries with placeholders instead. Delete the placeholders once they fill half of the list.
         self._entries[self.base_index - self._origin : count] = [_COMPACTED] * (index - self.base_index)
         if 2 * count >= len(self._entries):
             del self._entries[:count], self._offsets[:count]
@@ -220,8 +226,9 @@ class Log:
     def find_conflict(self, index: LogIndex, term: Term) -> tuple[LogIndex, Term]:
         """Return the index and term of the last entry at or before `index` whose term is at most `term`.
 
-        Both sides of a mismatch use this to skip whole terms, so that probing takes one round trip per conflicting
-        term rather than per entry (Raft, end of 5.3).
+        When their logs conflict, the leader and the follower both use this method to search for the last matching
+        entry. The search skips whole terms, so it takes one round trip per conflicting term rather than one per
+        entry (Raft, end of 5.3).
         """
         low = self.base_index - self._origin
         high = max(low, min(index, self.last_index) - self._origin)

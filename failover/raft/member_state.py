@@ -47,12 +47,21 @@ class MemberState:
         self.host_term: Term | None = None
         """The current term if this member is the host, and otherwise None. Only a leader can be the host."""
         self.host_is_stopped = True
-        """False while a server function is running or exiting. Until it exits, the member cannot host again."""
+        """Whether this member's server function has fully exited, or was never started.
+
+        While this is False, the member cannot begin a new period as the host.
+        """
         self.is_application_busy = False
         self.installing: SnapshotMeta | None = None
-        """A snapshot that is being stored and restored. Appends are ignored until it is done."""
+        """The leader's snapshot while this member is installing it, and otherwise None.
+
+        `AppendEntries` messages are ignored during the installation.
+        """
         self.keeping: SnapshotMeta | None = None
-        """A snapshot that a witness is storing while its log continues to grow."""
+        """The leader's snapshot while a witness is writing it to disk, and otherwise None.
+
+        Unlike `installing`, this snapshot does not replace the log, so the witness keeps accepting entries.
+        """
         self.is_leaving = False
         self.election_round_trip_s = 0.0
         """How long a quorum took to respond in the latest vote or pre-vote that this member won."""
@@ -63,7 +72,7 @@ class MemberState:
         self.last_read_number = 0
         self.out = Outbox()
         self.deadline = math.inf
-        """A time before which the lease cannot expire, so that `Core` can skip its lease check until then.
+        """The earliest time at which the lease can expire. `Core` skips its lease check until then.
 
         Setting this to -inf forces a check on the next input.
         """
@@ -75,11 +84,11 @@ class MemberState:
         return membership is not None and self.me in membership.witnesses
 
     def hard_state(self) -> HardState:
-        """Return what must survive a restart besides the log."""
+        """Return the state to store on disk: the term, the vote and the limit on promise length."""
         return HardState(self.term, self.voted_for, self.promise.ceiling_written_s)
 
     def is_disk_stalled(self, now: float) -> bool:
-        """Return whether the disk is too slow for this member to be useful in an election."""
+        """Return whether a disk write has been pending for longer than `Timing.write_stall_s`."""
         return self.disk_progress.is_stalled(now, self.timing.write_stall_s)
 
     def begin_term(self, term: Term, voted_for: MemberId | None) -> None:
@@ -106,8 +115,8 @@ class MemberState:
         """Stop hosting, if this member is the host. `lease_until` is when its lease would have ended."""
         if self.host_term is None:
             return
-        # This member must not vote until its old lease ends. Limit that wait, because the lease never ends in a
-        # cluster with only one voter.
+        # This member must not vote until its old lease ends. In a cluster with only one voter, the lease never
+        # ends, so cap the wait at the longest election timeout.
         self.promise.unwinding_until = min(lease_until, now + self.timing.promise_max_s)
         self.host_term = None
         self.out.stop_host = reason

@@ -1,16 +1,16 @@
 """Cluster membership (voters, learners and witnesses), and membership changes by joint consensus.
 
 Voters elect the leader and count toward commits. Learners only receive the log. A witness is a voter or learner
-that holds the log but runs no application. A witness never becomes an ordinary member.
+that holds the log but runs no application. A member that joins as a witness always stays a witness.
 
-A member adopts a new membership as soon as it appends the entry, without waiting for the commit (Raft, 6). If the
-entry is later truncated, the member returns to the previous membership. Members therefore switch at different
-times.
+Each membership is recorded in a log entry. A member adopts the membership as soon as it appends that entry,
+without waiting for the commit (Raft, 6). If the entry is later truncated, the member returns to the previous
+membership. Members therefore switch to a new membership at different times.
 
 If the voters changed in one step, a majority of the old voters and a majority of the new voters might have no
-member in common. They could then elect two leaders. To prevent this, every change of voters passes through a joint
-membership. There, a decision needs a majority of the new `voters` and also a majority of the `outgoing` voters.
-For example, replacing voter C with learner D takes two entries:
+member in common. Each majority could then elect its own leader. To prevent this, every change of voters passes
+through a joint membership. In a joint membership, a decision needs a majority of the new `voters` and also a
+majority of the `outgoing` voters. For example, replacing voter C with learner D takes two entries:
 
     membership      voters    outgoing    learners    learners_next
     before          A B C     -           D           -
@@ -21,12 +21,13 @@ The leader appends the second entry automatically once the first is committed, e
 change. Every quorum of the joint membership overlaps every quorum of the memberships before and after it. The old
 and the new voters can therefore never decide independently.
 
-A member cannot be both a voter and a learner. A voter that is being demoted still votes in `outgoing`, so it is
-listed in `learners_next` until the change is complete. A change that affects only learners alters no quorum, and
-takes a single entry.
+A voter that is being demoted still votes as part of `outgoing`. It cannot be listed in `learners` yet, because no
+member is both a voter and a learner. It is listed in `learners_next` until the change is complete. A change that
+affects only learners alters no quorum, and takes a single entry.
 
 `LeaderRole.change_membership` allows only one change at a time, and only after the leader has committed an entry
-in its own term. It also refuses a change that would remove the leader's vote or invalidate the leader's lease.
+in its own term. That method also refuses a change that would remove the leader's vote or invalidate the leader's
+lease.
 """
 
 from __future__ import annotations
@@ -95,7 +96,7 @@ class Membership:
         return all(quorum.is_majority(voters, voters - set(refusing)) for voters in self.voter_sets())
 
     def survivable(self, present: Collection[MemberId]) -> int:
-        """Return how many more voters can fail without losing the quorum, if only `present` are up."""
+        """Return how many of the voters in `present` can fail before the rest no longer form a quorum."""
         return min(quorum.survivable(voters, present) for voters in self.voter_sets())
 
     def quorum_value(self, value_of: Callable[[MemberId], quorum.Value]) -> quorum.Value:
@@ -108,7 +109,7 @@ class Membership:
     ) -> Membership:
         """Return a copy of this membership with exactly these learners.
 
-        Ids in `new_witnesses` become witnesses, unless they are already members.
+        The learners in `new_witnesses` are added as witnesses. An existing member never becomes a witness.
         """
         assert not self.is_joint
         new_learners = frozenset(learners)

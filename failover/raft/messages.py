@@ -104,12 +104,13 @@ class Heartbeat:
     promise_s: float
     """How many seconds the receiver is asked to refrain from voting.
 
-    The value 0 has a special meaning: the receiver, which is closing, is no longer a voter and may exit.
+    The value 0 is sent only to a member that wants to close. It means that the member is not a voter, and can
+    safely exit.
     """
     commit_index: LogIndex
     """The leader's commit index, or the last index that the receiver is known to have if that is lower."""
     rank: int | None = None
-    """How many voters the leader prefers to the receiver as the next host, or None for a learner."""
+    """The receiver's position among the leader's preferred next hosts, from 0. None for a learner."""
 
     def __post_init__(self) -> None:
         require(self.rank is None or 0 <= self.rank <= RANK_MAX)
@@ -130,7 +131,10 @@ class HeartbeatResponse:
     hint: int = UNKNOWN_HINT
     """The sender's fitness to host, from 1 to `HINT_MAX`, or 0 if unknown."""
     stands_last: bool = False
-    """Whether the sender should be the last choice as host, because its server function failed or is busy."""
+    """Whether the sender should be the last choice as host.
+
+    This is True if the sender's server function failed recently, or if its application is blocking the main loop.
+    """
 
     def __post_init__(self) -> None:
         require(0 <= self.hint <= HINT_MAX)
@@ -190,7 +194,10 @@ class AppendResponse:
 
     @property
     def witness_snapshot_index(self) -> LogIndex:
-        """In a witness's successful response, the last index that its snapshot covers. Otherwise 0."""
+        """The last log index that the sender's stored snapshot covers.
+
+        The value is 0 unless the sender is a witness and the response reports success.
+        """
         return self.hint_index if self.success else LogIndex(0)
 
 
@@ -268,9 +275,9 @@ class ExitCommitment:
 
 @immutable
 class ReleaseNotice:
-    """Announces that the leader of `term` has stopped for good without naming a successor.
+    """Announces that the leader of `term` has stopped for good, and has not chosen a successor.
 
-    Each member forwards the notice to the others once.
+    The first time a member receives this message, it forwards the message to the other members.
     """
 
     term: Term

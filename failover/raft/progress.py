@@ -1,9 +1,14 @@
-"""What the leader knows about one follower, and the flow control for it.
+"""The leader's record of one follower's replication progress, including flow control.
+
+The log indexes always satisfy this invariant:
 
     0 <= match_index < next_index <= last_index + 1
 
-The three states are those of etcd's raft. PROBE sends one message and waits for its response, REPLICATE pipelines
-appends within a window of messages and bytes, and SNAPSHOT waits for a snapshot transfer.
+As in etcd's raft, replication to a follower is in one of three states:
+
+- PROBE: the leader sends one message and waits for the response.
+- REPLICATE: the leader pipelines appends, up to a limit on the messages and bytes in flight.
+- SNAPSHOT: the leader waits for a snapshot transfer to finish.
 """
 
 from __future__ import annotations
@@ -85,10 +90,10 @@ class Progress:
         """
         self.is_leaving = self.is_deprioritized = False
         self._leaving_round = 0
-        """The heartbeat round in which the follower last reported that it is closing.
+        """The leader's heartbeat round number when the follower's latest report that it is closing arrived.
 
-        This is the leader's round number at the time when the report arrived. Responses can arrive out of order,
-        so only a response to a later round may clear `is_leaving`.
+        Responses can arrive out of order, so an old response could wrongly suggest that the follower is staying.
+        Only a response to a later round is therefore allowed to clear `is_leaving`.
         """
         self.hint: int | None = None
         self._caught_up_at = -math.inf
@@ -100,11 +105,14 @@ class Progress:
         self.heartbeat_attempts = 0
         self.heartbeat_round_trip = RoundTrip(INITIAL_ROUND_TRIP_S)
         self.commitment_acks = 0
-        """How many heartbeats the follower has answered that were sent together with an `ExitCommitment`."""
-        self.first_commitment_round = 0
-        """The first heartbeat round that counts toward `commitment_acks`.
+        """How many heartbeats the follower has answered since the leader began to send it `ExitCommitment`.
 
-        A follower loses the `ExitCommitment` when it restarts, so rounds from before the restart do not count.
+        `ExitCommitment` is never acknowledged, so this count stands in for an acknowledgement.
+        """
+        self.first_commitment_round = 0
+        """The first heartbeat round whose response is counted in `commitment_acks`.
+
+        A follower forgets the leader's `ExitCommitment` message when it restarts, so the count then starts over.
         """
 
         # The state of the appends to this follower.
@@ -120,7 +128,7 @@ class Progress:
         self._backoff_factor = 1
         self.retransmit_at = math.inf
 
-        # Snapshots.
+        # The state of snapshot transfers to this follower.
         self._snapshot_index, self._snapshot_term = LogIndex(0), Term(0)
         """The index and term of the last entry in the snapshot being sent.
 
@@ -134,10 +142,10 @@ class Progress:
         with another snapshot.
         """
         self.offered_index = self._held_index = LogIndex(0)
-        """The last log indexes of two snapshots. Both are used only if the follower is a witness.
+        """For a witness, `offered_index` is the last log index in the newest snapshot that it was sent.
 
-        `offered_index` belongs to the newest snapshot sent to the witness. `_held_index` belongs to the newest
-        snapshot that the witness has stored.
+        `_held_index` is the last log index in the newest snapshot that the witness has stored. Neither field is
+        used for other followers.
         """
         self._snapshot_due = -math.inf
         self._snapshot_backoff_s = 0.0
@@ -150,7 +158,7 @@ class Progress:
         return self._backoff_factor > 4
 
     def is_reachable(self, now: float) -> bool:
-        """Return whether the follower has responded recently."""
+        """Return whether the follower has responded within the last `REACHABLE_S` seconds."""
         return self.heard_at > now - REACHABLE_S
 
     def is_caught_up(self, last_index: LogIndex) -> bool:
@@ -292,9 +300,10 @@ class Progress:
     def on_timeout(self, base_index: LogIndex) -> None:
         """Treat the appends in flight as lost: probe from the last known match, and double the timeout.
 
-        The probe never goes below `base_index`, because earlier entries have been compacted. A follower that needs
-        those entries gets a snapshot, but only after it has answered the probe. Otherwise the leader would read
-        and send the snapshot over and over to an unreachable follower.
+        The probe never starts before `base_index`, because the leader has compacted the earlier entries. A
+        follower that needs those entries gets a snapshot, but only after it has answered the probe. The answer
+        proves that the follower is reachable. Without that proof, the leader could send the snapshot to an
+        unreachable follower over and over.
         """
         waiting_since = self._waiting_since
         self._enter(PROBE)
@@ -338,7 +347,10 @@ class Progress:
         return self.sending is SNAPSHOT and index < self._snapshot_index
 
     def has_snapshot(self, hint_index: LogIndex, hint_term: Term) -> bool:
-        """Return whether a follower whose log ends with this entry already has the snapshot being sent."""
+        """Return whether the follower's log already reaches the end of the snapshot that is being sent.
+
+        `hint_index` and `hint_term` identify the last entry in the follower's log.
+        """
         return self.sending is SNAPSHOT and hint_index >= self._snapshot_index and hint_term >= self._snapshot_term
 
     def end_snapshot(self, last_index: LogIndex) -> None:
@@ -362,10 +374,12 @@ class Progress:
         self.end_snapshot(last_index)
 
     def offer_snapshot(self, held_index: LogIndex, last_index: LogIndex, now: float) -> bool:
-        """Return True if the leader should send its snapshot to this follower, a witness, now.
+        """Return True if the leader should now send its snapshot to this follower, which is a witness.
 
-        The same snapshot is not offered twice, unless its transfer fails. `held_index` is the last index of the
-        witness's snapshot, and `last_index` is the last index of the leader's snapshot.
+        Each snapshot is sent only once, unless the transfer fails.
+
+        `held_index` is the last log index in the witness's current snapshot. `last_index` is the last log index in
+        the leader's snapshot.
         """
         if held_index > self._held_index:
             self._held_index, self._snapshot_backoff_s = held_index, 0.0

@@ -47,7 +47,7 @@ class PendingReads:
         self.waiting.append(_Read(number, index, first_round))
 
     def needs_round(self, current_round: int) -> bool:
-        """Return whether the oldest read waits for a round of heartbeats that has not begun."""
+        """Return whether the leader must start a new round of heartbeats to confirm the oldest waiting read."""
         return bool(self.waiting) and self.waiting[0].first_round > current_round
 
     def record_response(self, member: MemberId, round_: int) -> None:

@@ -19,7 +19,10 @@ class Replication:
         self.progress: dict[MemberId, Progress] = {}
         self._witnesses: frozenset[MemberId] = frozenset()
         self.notice_at = math.inf
-        """When to send a `CommitNotice` to each follower that has not been sent the new commit index by then."""
+        """When the next `CommitNotice` messages are due.
+
+        Only followers that have not been sent the new commit index by that time get a notice.
+        """
         assert state.log.membership is not None
         self.set_membership(state.log.membership)
 
@@ -33,7 +36,10 @@ class Replication:
             self.progress[member] = Progress(self._state.timing, self._state.log.last_index)
 
     def match_index(self, member: MemberId) -> LogIndex:
-        """Return how far `member`, which may be the leader itself, is known to have stored the leader's log."""
+        """Return the last index of the leader's log that `member` is known to have stored.
+
+        `member` can be the leader itself.
+        """
         progress = self.progress.get(member)
         if progress is not None:
             return progress.match_index
@@ -51,7 +57,7 @@ class Replication:
         index = min(message.index, log.last_index)
         if index < log.base_index and progress.predates_snapshot(index):
             if index > progress.match_index:
-                progress.end_snapshot(log.last_index)  # the follower installed an older snapshot instead
+                progress.end_snapshot(log.last_index)  # the snapshot that the follower installed is outdated
             return
         if progress.record_match(index, now):
             if index > self._state.commit_index:
@@ -64,8 +70,8 @@ class Replication:
     def _on_rejection(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
         log = self._state.log
         if progress.has_snapshot(message.hint_index, message.hint_term):
-            # The follower has installed the snapshot but still rejects the probe, because the leader has since
-            # compacted more of its log.
+            # The snapshot transfer succeeded. The follower rejected the probe only because it also lacks later
+            # entries, which the leader compacted in the meantime.
             progress.end_snapshot(log.last_index)
             return
         if progress.should_have_snapshot:
@@ -75,20 +81,23 @@ class Replication:
         found_index, found_term = log.find_conflict(hint_index, message.hint_term)
         if progress.sending is REPLICATE and progress.match_index:
             if message.hint_index < progress.match_index:
-                return  # a stale response
+                return  # ignore an outdated rejection, since later entries are known to match
             if message.index > hint_index and (found_index, found_term) == (hint_index, message.hint_term):
                 self._fill_gap(sender, progress, hint_index, message.index, now)
                 return
         needs_snapshot = hint_index < log.base_index or found_term > message.hint_term
         if found_index >= message.index and not needs_snapshot:
-            # The response points to no earlier index to try. Do not probe again until the retransmission timer
-            # fires.
+            # The rejection suggests no earlier index, so a new probe would fail in the same way. Wait for the
+            # retransmission timer instead.
             return
         if progress.record_rejection(message.index, LogIndex(found_index + 1)) and needs_snapshot:
             self._begin_snapshot(sender, progress, now)
 
     def _fill_gap(self, member: MemberId, progress: Progress, after: LogIndex, end: LogIndex, now: float) -> None:
-        """Retransmit missing entries before their timeout, because a later append has already arrived."""
+        """Retransmit the entries that a follower is missing, without waiting for the retransmission timeout.
+
+        The entries were probably lost, because the follower has already received a later append.
+        """
         log = self._state.log
         upto = progress.fast_retransmit(after, end, now) if after >= log.base_index else None
         if upto is not None:
@@ -103,7 +112,10 @@ class Replication:
             self._state.out.send_snapshot.append(member)
 
     def _update_witness(self, witness: MemberId, progress: Progress, held_index: LogIndex, now: float) -> None:
-        """Send each new snapshot to a witness, which takes no snapshots but needs one to compact its log."""
+        """Send the leader's latest snapshot to a witness, if the witness does not have it yet.
+
+        A witness cannot take snapshots of its own, so it needs the leader's snapshot to compact its log.
+        """
         snapshot = self._state.log.snapshot
         if snapshot is not None and progress.offer_snapshot(held_index, snapshot.last_index, now):
             self._state.out.send_snapshot.append(witness)
@@ -121,12 +133,12 @@ class Replication:
     def advance_commit(self, now: float) -> None:
         """Commit the entries that a quorum has stored.
 
-        Only an entry of the current term is committed by counting its replicas. Earlier entries are committed
-        along with it (Raft, figure 8).
+        A quorum is enough only for an entry from the current term. Entries from earlier terms are committed
+        indirectly, when a later entry is committed (Raft, figure 8).
 
-        Nothing is committed while the application is blocking its thread, because this member cannot apply entries
-        during that time. The other members would apply them and reply to requests. The server function would then
-        resume with a state that is older than those replies.
+        The leader commits nothing while the application is blocking its thread, because the leader cannot apply
+        entries during that time. Otherwise the followers would apply the entries first, and reply to requests. The
+        host's server function would then resume with an outdated state, which would contradict those replies.
         """
         state, membership = self._state, self._state.log.membership
         if state.is_application_busy:

@@ -39,17 +39,17 @@ class CoreView(NamedTuple):
     term: Term
     leader: MemberId | None
     membership: Membership | None
-    """The membership in force; None until a joiner has received its first entry."""
+    """The membership in force, or None if this member is still joining and has received no log entry yet."""
     membership_index: LogIndex
     previous_membership: Membership | None
     """The previous membership while the latest change is not known to be committed. Otherwise None."""
     quorum_loss: QuorumLoss | None
     crashed_term: Term
-    """The latest term whose leader is known to have crashed."""
+    """The latest term whose leader is known to have crashed, or 0 if no crash has been reported."""
     released_term: Term
-    """The latest term whose leader is known to have stopped.
+    """The latest term whose leader is known to have stopped hosting for good.
 
-    This member's promises not to vote from that term or earlier are canceled.
+    If this member promised not to vote in that term or an earlier one, the promise no longer applies.
     """
 
     @property
@@ -65,9 +65,9 @@ class CoreView(NamedTuple):
 
     @property
     def members(self) -> frozenset[MemberId]:
-        """All members of the current membership, and of the previous one if that may still be in force.
+        """All current members, plus the previous members while the latest change might still be rolled back.
 
-        A departing member is therefore included for as long as its vote may be needed.
+        A member that is being removed is therefore included for as long as its vote might be needed.
         """
         return frozenset().union(*(each.members for each in self.memberships))
 

@@ -13,11 +13,15 @@ from failover.errors import BadSettings
 from failover.raft.messages import HINT_MAX
 
 LEASE_FRACTION = 0.81
-"""The length of a lease as a fraction of the promise that backs it. This tolerates 10 % clock drift on each side.
+"""The length of the leader's lease, as a fraction of the time for which the followers promise not to vote.
 
-Suppose that a heartbeat is sent at real time s. The promise P is granted after that, so even if the follower's
-clock runs 10 % fast, it ends no earlier than s + P / 1.1. Even if the leader's clock runs 10 % slow, the lease L
-ends no later than s + L / 0.9. The lease must end first, which requires L < 0.818 P.
+The value allows the leader's clock and a follower's clock to drift by 10 % each. To see why, suppose that a
+heartbeat is sent at real time s. Let P be the length of the promise, and L the length of the lease.
+
+- The promise begins after s. If the follower's clock runs 10 % fast, the promise lasts until at least s + P / 1.1.
+- The lease begins at s. If the leader's clock runs 10 % slow, the lease lasts until s + L / 0.9.
+
+The lease must end before the promise does, which requires L < 0.818 P.
 """
 
 _DURATION_MIN_S: Final = 0.001
@@ -42,7 +46,8 @@ _BOUNDS: Final = {
 class _Default(float):
     """Marks a value as a default, which `Timing` may adjust to fit the values that the user has set.
 
-    The type survives `dataclasses.replace`, so `replace(Timing(), promise_s=0.1)` equals `Timing(promise_s=0.1)`.
+    `dataclasses.replace` copies the marked values, so `Timing` still recognizes them as defaults in the copy. As a
+    result, `replace(Timing(), promise_s=0.1)` equals `Timing(promise_s=0.1)`.
     """
 
 
@@ -54,10 +59,12 @@ _HEARTBEATS_PER_LEASE: Final = 6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
-    """Timeouts and limits of the Raft core. The defaults suit anything from loopback to intercontinental Wi-Fi.
+    """Timeouts and limits of the Raft core.
 
-    Fields that end in `_s` are in seconds. Raises BadSettings if a value is out of range or conflicts with
-    another.
+    The defaults suit any network, from loopback to players on Wi-Fi on different continents. Fields that end in
+    `_s` are in seconds.
+
+    Raises BadSettings if a value is out of range, or if two values conflict.
     """
 
     heartbeat_s: float = _HEARTBEAT_S
@@ -70,9 +77,10 @@ class Timing:
     """The election timeout: how long the voters wait for an unresponsive host before they replace it.
 
     With each heartbeat, a voter promises not to vote for this long, plus an allowance for network latency. The
-    host survives any stall shorter than `lease_s - heartbeat_s`, which is 0.54 s by default.
+    host keeps its role through any pause or network outage shorter than `lease_s - heartbeat_s`. With the
+    defaults, that is 0.54 s.
 
-    If you leave this field at its default, it is capped at `promise_max_s`.
+    If you set `promise_max_s` below this field's default, the default is lowered to match.
     """
     promise_max_s: float = 1.5
     """The upper limit on the election timeout, which grows with latency and after network stalls.
@@ -95,8 +103,8 @@ class Timing:
     write_stall_s: float = 0.250
     """How long a disk write may take before the disk counts as stalled.
 
-    A member does not campaign while its disk is stalled. A leader with a stalled disk transfers leadership, but
-    not before the write has taken at least two seconds.
+    A member does not campaign while its disk is stalled. A leader tolerates a longer stall: it transfers
+    leadership only once a write has been pending for at least two seconds.
     """
     hand_over_s: float = 1.0
     """How long a leadership transfer waits for its target to catch up before it is aborted."""
@@ -120,33 +128,31 @@ class Timing:
     kept_bytes: int = 64 * 1024 * 1024
     """The maximum size of the log entries retained after compaction, in memory and on disk.
 
-    Keep this limit many times larger than `snapshot_bytes`. After a follower has installed a snapshot, it needs
-    the entries that were appended during the transfer. If a busy leader has already deleted those entries, the
-    follower needs another snapshot and may never catch up.
+    Keep this limit many times larger than `snapshot_bytes`. While a follower is receiving a snapshot, the leader
+    keeps appending entries, and the follower needs those entries next. If the leader has already deleted them, the
+    follower needs another snapshot. In a busy cluster, such a follower might never catch up.
     """
     voter_grace_s: float = 2.0
     """How long a voter may be unresponsive before a learner replaces it, if that improves fault tolerance."""
     voters_kept: int = 1
     """The minimum number of voters that remain when members close one by one.
 
-    This applies to clusters of three or more members.
-
-    - With `voters_kept=1`, the last member can keep running alone. However, the cluster cannot restart without
-      that member.
-    - With `voters_kept=3`, any two of the last three members can restart the cluster. However, one member cannot
-      keep running alone.
+    The setting matters only in clusters of three or more members. With `voters_kept=1`, the last open member can
+    keep running alone, but the cluster cannot restart without that member. With `voters_kept=3`, no member can
+    keep running alone, but any two of the last three members can restart the cluster.
     """
     swap_margin: int = 48
-    """How much higher than a voter's fitness score (1 to 255) a learner's must be to replace that voter.
+    """A learner replaces a voter if the learner's fitness score is higher by at least this many points.
 
-    The difference must last for `swap_dwell_s`.
+    Scores range from 1 to 255. The difference must last for `swap_dwell_s`.
     """
     swap_dwell_s: float = 30.0
     """How long a learner must stay fitter than a voter by `swap_margin` before it replaces that voter."""
     fitter_margin: int = 64
-    """How much higher than the host's fitness score (1 to 255) a voter's must be to take over as host.
+    """The host hands over to a voter whose fitness score is higher by at least this many points.
 
-    0 disables these leadership transfers. See also `fitter_dwell_s` and `fitter_rest_s`.
+    Scores range from 1 to 255. Set this field to 0 to disable such handovers. See also `fitter_dwell_s` and
+    `fitter_rest_s`.
     """
     fitter_dwell_s: float = 30.0
     """How long a voter must stay fitter than the host by `fitter_margin` before the host hands over to it.
@@ -154,23 +160,23 @@ class Timing:
     The default is long enough to ignore a burst of congestion.
     """
     fitter_rest_s: float = 30.0
-    """How long a host must wait before it may transfer leadership to a fitter voter.
+    """How long a new host must wait before it may hand over to a voter with a higher fitness score.
 
-    The wait starts when the host is elected, and starts again after each attempted transfer. Each attempt doubles
-    the wait for that member.
+    Each time a member attempts such a handover, its waiting time doubles and starts again.
     """
 
     @property
     def lease_s(self) -> float:
-        """The length of the host's lease: how long the host may keep running after an answered heartbeat.
+        """The length of the host's lease, in seconds.
 
-        The value is derived from `promise_s`. It is a minimum, because the host requests longer election timeouts
-        on networks that are slow or that stall.
+        After sending a heartbeat that a quorum answers, the host may keep running for this long. The value is
+        derived from `promise_s`. On a slow or unreliable network, the host requests longer election timeouts, so
+        the actual lease can be longer.
         """
         return self.promise_s * LEASE_FRACTION - self.margin_s
 
     def __post_init__(self) -> None:
-        """Adjust the defaults to suit the values that were set, and reject combinations that cannot work."""
+        """Adapt the fields left at their defaults to the fields that the user set, then validate all fields."""
         if isinstance(self.promise_s, _Default):
             object.__setattr__(self, "promise_s", _Default(min(_PROMISE_S, self.promise_max_s)))
         if isinstance(self.heartbeat_s, _Default):

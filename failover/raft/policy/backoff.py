@@ -10,16 +10,18 @@ FAILED_TRANSFER_S = 5.0
 """For this long after a failed leadership transfer, its target is the last choice as successor."""
 COMMIT_TIMEOUT_S = 5.0
 COMMIT_TIMEOUT_MAX_S = 80.0
-"""The upper limit on the commit timeout. A leader that commits nothing within that timeout steps down.
+"""The upper limit on the commit timeout, which is how long a leader may go without committing an entry.
 
-The timeout runs only while entries are pending. It starts at `COMMIT_TIMEOUT_S`, because a slow link needs seconds
-to deliver all the entries in flight. It doubles each time it expires, and the next commit resets it.
+The timeout runs only while there are uncommitted entries. When it expires, the leader steps down and the timeout
+doubles. The next commit resets the timeout to `COMMIT_TIMEOUT_S`. That initial value is long, because a slow link
+needs seconds to deliver all the entries in flight.
 """
 DISK_TIMEOUT_S = 2.0
 """How long a leader's disk write may take before the leader transfers leadership.
 
-A shared disk occasionally takes a second. Players do not notice that, because the other members can commit without
-the leader's disk, but they do notice a host migration.
+On a disk that other programs also use, a write occasionally takes a second. Players do not notice such a delay,
+because the other members can commit entries without the leader's disk. Players would notice a host migration, so
+the timeout is generous.
 """
 DISK_TIMEOUT_MAX_S = 16.0
 DISK_TIMEOUT_RESET_S = 600.0

@@ -1,7 +1,8 @@
 """Advises a leader on ranking the members, selecting voters, choosing a successor and stepping down.
 
-Each voter receives its own rank in the leader's heartbeats. The whole ranking, which is mainly for display, has a
-message of its own that is sent after a change and repeated occasionally in case it was lost.
+The leader's heartbeats carry only the receiver's own rank. The full ranking is mainly for display, and is sent in
+a separate `RankingNotice`. The leader sends that message after each change, and repeats it periodically in case it
+was lost.
 """
 
 from __future__ import annotations
@@ -130,8 +131,8 @@ class LeaderPolicy:
     def _health(self, membership: Membership, now: float, *, is_leaving: bool) -> dict[MemberId, MemberHealth]:
         me, timing, witnesses = self._me, self._timing, membership.witnesses
         # Changing the voters is urgent if a voter is closing or if the leader is a witness. In an urgent case, do
-        # not wait for unresponsive voters to return or for learners to prove reliable. A closing learner is not an
-        # urgent case. If it were, members that join only briefly would be promoted needlessly.
+        # not wait for unresponsive voters to return or for learners to prove reliable. A learner that is closing
+        # does not make the change urgent. Otherwise members that join only briefly would be promoted needlessly.
         is_closing = any(each.is_leaving for m, each in self._progress.items() if m in membership.all_voters)
         is_urgent = is_leaving or me in witnesses or is_closing
         grace_s, steady_s = (REACHABLE_S, 0.0) if is_urgent else (timing.voter_grace_s, STEADY_S)
@@ -176,9 +177,9 @@ class LeaderPolicy:
         fitter = voter_selection.fitter_host(membership, me=self._me, health=health, margin=timing.fitter_margin)
         if self._fitter.update(fitter, now) < timing.fitter_dwell_s or fitter is None or now < self._rests_until:
             return None
-        # Double the cooldown before the next handover. Hosting may itself lower a member's fitness score, so that
-        # another member always looks fitter. With a fixed cooldown, leadership would then keep moving forever at
-        # the same rate.
+        # Double the cooldown before the next leadership transfer. Hosting can itself lower a member's fitness
+        # score, so some other member may always look fitter than the current host. With a fixed cooldown, the
+        # resulting transfers would never slow down.
         self._state.fitter_rest_s *= 2
         self._rests_until = now + self._state.fitter_rest_s
         return fitter
@@ -190,9 +191,10 @@ class LeaderPolicy:
         return [voter for voter in sorted(self._membership.voters_that_may_host) if self._is_staying(voter, now)]
 
     def best(self, members: Collection[MemberId], now: float) -> MemberId | None:
-        """Choose the fittest member that is nearly caught up, or else the one with the longest log.
+        """Return the best successor among `members`, or None if `members` is empty.
 
-        Members that recently failed to take over come last.
+        The best successor is the fittest member that is nearly caught up. If no member is nearly caught up, the
+        member with the longest log is chosen. Members that recently failed to take over are the last choice.
         """
         hints = {each.member: each.hint for each in self.ranking.order}
 
@@ -206,7 +208,10 @@ class LeaderPolicy:
         return max(members, key=score, default=None)
 
     def has_successor(self, now: float) -> bool:
-        """Return whether another member could take over, either now or after being promoted to voter."""
+        """Return whether another member could become the host.
+
+        A learner counts too, because it can be promoted to voter first.
+        """
         others = self._membership.members - self._membership.witnesses - {self._me}
         return any(self.is_new_leader(now) or self._is_staying(member, now) for member in others)
 
@@ -216,9 +221,10 @@ class LeaderPolicy:
         return self._membership.has_quorum(reachable) and bool(self.successors(now))
 
     def can_commit_without_disk(self, durable_index: LogIndex, now: float) -> bool:
-        """Return whether another member could take over and make more progress than this leader.
+        """Return whether transferring leadership would help while this leader's disk is stalled.
 
-        This leader's disk is stalled, and has stored the log only up to `durable_index`.
+        This leader has stored its log only up to `durable_index`. A transfer helps if the best successor has
+        stored more, and if the other voters can elect a leader without this member.
         """
         target = self.best(self.successors(now), now)
         is_ahead = target is not None and self._progress[target].match_index > durable_index
@@ -233,15 +239,15 @@ class LeaderPolicy:
     def check_stalled(self, commit_index: LogIndex, now: float) -> bool:
         """Return True if the leader should step down because its entries are not reaching a quorum.
 
-        When it returns True, this method also doubles the commit timeout. For a while, this member then lets the
-        other voters campaign first.
+        The leader steps down only after it has committed nothing for `commit_timeout_s`. This method then doubles
+        that timeout. For the length of the new timeout, this member lets the other voters campaign first.
 
-        A bad link may deliver small heartbeats but lose large appends. Without this check, a leader on such a link
+        A bad link can deliver small heartbeats but lose large appends. Without this check, a leader on such a link
         would keep its lease forever, and no better leader could be elected. cockroachdb/cockroach#107060 describes
         a similar case.
 
-        An entry counts as having reached a follower even if the follower has not stored it yet. A snapshot in
-        flight also counts as progress.
+        Entries count as having reached a follower even if the follower has not stored them yet. They also count as
+        having reached a follower that is being sent a snapshot.
         """
         state = self._state
         has_advanced = self._commit_index is not None and commit_index > self._commit_index

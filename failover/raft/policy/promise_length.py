@@ -1,15 +1,16 @@
 """Adapts the election timeout to the network.
 
-With each heartbeat, the leader asks a follower to promise not to vote for a time. The length of that promise is
-the follower's election timeout. It is a base length plus an allowance for the follower's smoothed round-trip time.
-The allowance lets the lease survive equally long stalls at any latency. No promise exceeds `Timing.promise_max_s`.
+With each heartbeat, the leader asks a follower to promise that it will not vote. The length of that promise is the
+follower's election timeout. The timeout is a base length plus an allowance for the follower's smoothed round-trip
+time. Because of the allowance, high latency does not make the lease more sensitive to network stalls. No timeout
+exceeds `Timing.promise_max_s`.
 
-The base length starts at `Timing.promise_s`. A leader may lose its lease but be back in contact within
-`promise_max_s`. This shows that the network stalls for longer than the base length allows, so that member doubles
-its base length. The increase decays with a half-life of ten minutes.
+The base length starts at `Timing.promise_s`. Suppose that a leader loses its lease, but regains contact with the
+cluster within `promise_max_s`. The base length was then too short to ride out a network stall, so the former
+leader doubles it. The increase decays with a half-life of ten minutes.
 
-These choices affect only availability. A timeout that is too short deposes a healthy host. A timeout that is too
-long delays the failover from an unresponsive host. Neither can produce two hosts.
+The length of the timeout affects only availability. A timeout that is too short deposes a healthy host. A timeout
+that is too long delays the failover from an unresponsive host. Neither mistake can produce two hosts.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ BACKOFF_HALF_LIFE_S = 600.0
 class PromiseLength:
     """Computes the election timeout that a leader requests from each follower.
 
-    The timeout grows after the leader has lost its lease, and the increase carries over to later terms.
+    If this member loses its lease as leader, it requests longer timeouts the next time it leads.
     """
 
     def __init__(self, timing: Timing) -> None:
@@ -34,7 +35,7 @@ class PromiseLength:
         self._lease_lost_at = -math.inf
 
     def seconds(self, round_trip_s: float, now: float) -> float:
-        """Return how long a member with this round-trip time should be asked to promise not to vote."""
+        """Return the election timeout to request from a follower with this round-trip time."""
         wanted_s = self._timing.promise_s + self._backoff.value(now) + round_trip_s / LEASE_FRACTION
         return min(wanted_s, self._timing.promise_max_s)
 
@@ -43,9 +44,10 @@ class PromiseLength:
         self._lease_lost_at = now
 
     def on_leader_known(self, now: float) -> None:
-        """Record that there is a leader again.
+        """Record that the cluster has a leader again.
 
-        If this member lost its lease only a moment ago, it requests longer election timeouts from now on.
+        If this member lost its lease less than `Timing.promise_max_s` ago, the outage was only a brief stall. This
+        member then doubles the election timeout that it requests as leader.
         """
         if now - self._lease_lost_at < self._timing.promise_max_s:
             self._backoff.add(2 * self.seconds(0.0, now) - self._timing.promise_s, now)

@@ -1,10 +1,10 @@
 """Orders the members by their fitness to host.
 
-A member's rank has one effect: it delays that member's own campaign by a few milliseconds. The fittest up-to-date
-voter therefore campaigns first.
+A member's rank, its position in this order, only determines when the member campaigns. Each rank waits a few
+milliseconds longer than the rank above. The fittest voter with an up-to-date log therefore campaigns first.
 
-A voter never refuses a candidate because of its rank. Raft implementations that refuse votes by priority have had
-elections that no member could win (NuRaft#661, #270, #436).
+A voter never refuses a candidate because of the candidate's rank. Some Raft implementations do refuse votes by
+priority, and have had elections that no member could win (NuRaft#661, #270, #436).
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ class MemberHealth:
     """True if the member has been unresponsive for so long that it should be replaced as a voter."""
     is_leaving: bool = False
     is_deprioritized: bool = False
-    """True if the member's server function failed recently, or its application is busy."""
+    """True if the member should be the last choice as host.
+
+    Either its server function failed recently, or its application is blocking the main loop.
+    """
 
     @property
     def is_absent(self) -> bool:
@@ -62,7 +65,11 @@ class Ranking:
         self._ranks: dict[MemberId, int] = {}
 
     def smooth(self, member: MemberId, hint: int | None) -> int:
-        """Return the fitness score to use for `member`, ignoring small changes in the reported score `hint`."""
+        """Return the fitness score by which to rank `member`.
+
+        `hint` is the score that the member last reported. It replaces the previous score only if the two differ by
+        at least `HINT_STEP`, or if either score is unknown.
+        """
         known = self._hints.get(member, UNKNOWN_HINT)
         if hint is None or (UNKNOWN_HINT not in (known, hint) and abs(hint - known) < HINT_STEP):
             return known
@@ -123,7 +130,7 @@ class Debounce:
         self._since = 0.0
 
     def update(self, value: object, now: float) -> float:
-        """Record the current value, and return the seconds since it last changed, or 0 if it is None."""
+        """Record `value`, and return for how many seconds it has been unchanged. Return 0 if `value` is None."""
         if value is None or value != self._value:
             self._value, self._since = value, now
         return now - self._since

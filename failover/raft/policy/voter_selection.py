@@ -2,13 +2,14 @@
 
 - The voters are the fittest available members. Their number is odd, and at most five.
 - A cluster of two is an exception: both members vote. If a witness joins such a cluster, all three vote.
-- A voter that has failed or is closing is replaced by a learner. If there is no replacement, a failed voter is
-  still demoted when the remaining voters can then survive more failures.
+- A voter that has failed or is closing is replaced by a learner.
+- A failed voter is demoted even without a replacement, if that lets the cluster survive more failures.
 - Closing voters are not demoted if that would leave fewer voters than `Timing.voters_kept`.
 - All other members are learners. This module never removes a member.
 
-If p of n voters are available, the cluster survives p - majority(n) more failures. No change of voters lowers that
-number. Every change also improves `_score`, so the changes eventually stop.
+If p of n voters are available, the cluster can survive `p - majority(n)` more failures. This module never
+recommends a change that lowers that number. Every change also improves the result of `_score`, so the voters
+cannot keep changing forever.
 """
 
 from __future__ import annotations
@@ -22,7 +23,11 @@ from failover.raft.policy.ranking import MemberHealth
 from failover.raft.quorum import survivable
 
 VOTERS_MAX = 5
-"""The most voters to select. More would slow down every commit, to survive failures that games rarely see."""
+"""The maximum number of voters to select.
+
+More voters would slow down every commit. They would help only if three or more voters failed at once, which is
+rare in games.
+"""
 Swap = tuple[MemberId, MemberId]
 """A voter, and the learner that replaces it."""
 Health = Mapping[MemberId, MemberHealth]
@@ -35,9 +40,9 @@ def voters_wanted(
 
     Args:
         membership: the membership in force.
-        me: the leader. It always stays a voter, because it transfers leadership before it leaves.
+        me: the leader. It always stays a voter. A leader that wants to close transfers leadership first.
         health: the health of every member, including the leader.
-        swap: a voter and the learner that should replace it, because the learner has long been clearly fitter.
+        swap: a voter to demote, and a consistently fitter learner to promote in its place.
         kept: the minimum number of voters that remain when members close (`Timing.voters_kept`).
     """
     if membership.is_joint or _should_defer_to_player(membership, me, health):
@@ -47,8 +52,8 @@ def voters_wanted(
     available = _by_preference(present | spare, present, me, health)
     size = _voter_count(available, health, at_most=max(VOTERS_MAX, len(present)))
     wanted = frozenset(available[:size])
-    # Keep a failed member as a third voter. Two voters and three voters both need a quorum of two, so this costs
-    # nothing. As soon as that member reconnects, the cluster can survive a failure again.
+    # Keep one failed voter as a third voter. This costs nothing, because the quorum is two with either two or
+    # three voters. If the failed voter reconnects, the cluster can immediately survive another failure.
     if size == 2:
         failed = {voter for voter in membership.voters - present if not health[voter].is_leaving}
         wanted |= frozenset(_by_preference(failed, failed, me, health)[:1])
@@ -67,10 +72,11 @@ def voters_wanted(
 def overlooks_late_learner(membership: Membership, voters: Collection[MemberId], health: Health) -> bool:
     """Return whether changing to `voters` would shrink the set of voters too early.
 
-    This is the case if a voter is closing, and a learner that might replace it is not ready yet.
+    The change is too early if a voter is closing, and a learner that might replace that voter is not ready yet.
 
-    A new leader receives the members' first responses one by one. It could reduce three voters to two just before
-    a fourth member responds. If the leader then crashed, the cluster would have no quorum.
+    For example, a new leader receives the members' first responses one by one. Suppose that one of three voters is
+    closing, and the only learner has not responded yet. Without this check, the leader would shrink the set to two
+    voters instead of promoting the learner. A crash of the leader would then leave the cluster without a quorum.
     """
     return (
         len(voters) < len(membership.voters)
@@ -109,7 +115,8 @@ def _comparable(members: Iterable[MemberId], health: Health) -> list[MemberHealt
 def _should_defer_to_player(membership: Membership, me: MemberId, health: Health) -> bool:
     """Return whether this leader should leave the choice of voters to the next leader.
 
-    This applies if the leader is a witness, and a voter that can host is ready to take over.
+    A witness does so, because it cannot host and will transfer leadership anyway. The exception is when no voter
+    is ready to take over as the host.
     """
     voters = (health[voter] for voter in membership.voters)
     return health[me].is_witness and any(h.is_ready and not h.is_witness and not h.is_absent for h in voters)
@@ -151,8 +158,8 @@ def _score(
         -sum(health[voter].is_leaving for voter in voters),
         survivable(voters, available),
         # Prefer an odd number of voters, since four survive no more failures than three. Two voters are also
-        # acceptable, unless one is a witness. In that case, a failure of the witness would needlessly stop the
-        # only possible host.
+        # acceptable, but not if one is a witness. The other voter could run alone, yet it would lose its quorum
+        # whenever the witness failed.
         len(voters) % 2 == 1 or (len(voters) == 2 and not any(health[voter].is_witness for voter in voters)),
         sum(not health[voter].is_witness for voter in present),
         len(present),
