@@ -55,7 +55,7 @@ class Election:
         self.unresponsive = unresponsive
         """The voters that did not respond to the pre-vote, and are probably unreachable."""
         self._yield_s = yield_s
-        """The extra delay, in seconds, before retrying a voter that refused because it had promised not to vote.
+        """Extra seconds to wait before retrying a voter that refused because it had promised not to vote.
 
         The delay starts when that voter's promise ends. At that moment, the voter might start its own campaign,
         which should win if the voter has the better rank. Without the delay, both members could campaign at once.

@@ -50,7 +50,7 @@ It is longer than usual because there may be many such learners: a member that h
 HEARTBEAT_ATTEMPTS = 4
 """The maximum number of retransmissions of an unanswered heartbeat between two regular heartbeats."""
 COMMITMENT_ACKS = 3
-"""The leader sends `ExitCommitment` with each heartbeat until a member has answered this many heartbeats.
+"""The leader stops resending `ExitCommitment` once a member has answered this many heartbeats.
 
 `ExitCommitment` carries the hash with which a member verifies a report that the leader has crashed. The message is
 never acknowledged, so the leader repeats it. The leader does not repeat it forever, because older versions of the

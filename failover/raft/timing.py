@@ -13,7 +13,7 @@ from failover.errors import BadSettings
 from failover.raft.messages import HINT_MAX
 
 LEASE_FRACTION = 0.81
-"""The length of the leader's lease, as a fraction of the time for which the followers promise not to vote.
+"""The length of the leader's lease, as a fraction of the length of a follower's promise not to vote.
 
 The value allows the leader's clock and a follower's clock to drift by 10 % each. To see why, suppose that a
 heartbeat is sent at real time s. Let P be the length of the promise, and L the length of the lease.

@@ -10,7 +10,7 @@ FAILED_TRANSFER_S = 5.0
 """For this long after a failed leadership transfer, its target is the last choice as successor."""
 COMMIT_TIMEOUT_S = 5.0
 COMMIT_TIMEOUT_MAX_S = 80.0
-"""The upper limit on the commit timeout, which is how long a leader may go without committing an entry.
+"""The upper limit on the commit timeout: how long a leader may go without committing an entry.
 
 The timeout runs only while there are uncommitted entries. When it expires, the leader steps down and the timeout
 doubles. The next commit resets the timeout to `COMMIT_TIMEOUT_S`. That initial value is long, because a slow link
