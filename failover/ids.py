@@ -32,7 +32,7 @@ LogIndex = NewType("LogIndex", int)
 """A position in the log, starting at 1; 0 is the position before the first entry."""
 
 SecretKey = NewType("SecretKey", bytes)
-"""A 32-byte random key that the members of a cluster share."""
+"""One of the 32-byte random secrets that all members of a cluster know."""
 
 MEMBER_ID_SIZE = 32
 CLUSTER_ID_SIZE = 16
@@ -70,7 +70,7 @@ def _define(cls: Any, *, is_hashable: bool) -> Any:
     is_plain = (
         cls.__bases__ == (object,)
         and not {"__init__", "__post_init__"} & vars(cls).keys()
-        # A field named `_` is `dataclasses.KW_ONLY`, which needs a generated `__init__`.
+        # `_: dataclasses.KW_ONLY` declares keyword-only fields, which `_plain_init` does not support.
         and "_" not in cls.__annotations__
         and not any(isinstance(value, dataclasses.Field) for value in vars(cls).values())
     )
@@ -118,10 +118,11 @@ def _repr(self: Any) -> str:
 
 
 class Epoch(NamedTuple):
-    """An id for the time during which one member is the host. Every host migration starts a new epoch.
+    """Identifies the period during which one member is the host.
 
-    Two epochs with the same `generation` are ordered by `term`. An external system can therefore use the epoch as
-    a fencing token, to reject writes from a former host.
+    Every host migration starts a new epoch. If two epochs have the same `generation`, the epoch with the higher
+    `term` is the newer one. An external system can therefore use the epoch as a fencing token, to reject writes
+    from a former host.
     """
 
     # Do not rename this class or its fields. `Context.random` is seeded with the `repr` of an epoch, which

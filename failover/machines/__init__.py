@@ -1,15 +1,16 @@
 """Built-in state machines: a replicated dictionary, a message queue and a base class for small games.
 
+An application uses the dictionary or the queue through a handle. A handle is a thin wrapper around a member, whose
+replicated state holds all the shared data. Trio programs get a handle from `open_dictionary` or `open_queue`.
+Programs with their own main loop use the synchronous context managers `start_dictionary` and `start_queue`.
+
 Layout:
 
-- `open_dictionary` and `open_queue` open a member and yield a handle for trio programs. `start_dictionary` and
-  `start_queue` are synchronous context managers for programs with their own main loop. The handles are defined in
-  `dictionary`, `queue` and the corresponding `_thread` modules. A handle is a thin wrapper, because all shared
-  data is in the member's replicated state.
+- `dictionary`, `queue`, `dictionary_thread` and `queue_thread` define the handles.
 - `dictionary_machine` and `queue_machine` (with `queue_state` and `queue_snapshot`) are the state machines. They
-  store keys and values as byte strings of limited size. They validate every command in `apply`, which runs on all
-  members, so it does not matter which member is the host.
-- `rules` is for games whose state is a small dictionary: the game only implements a move handler.
+  store keys and values as byte strings of limited size. Every member validates every command in `apply`, so
+  validation does not depend on which member is the host.
+- `rules` is for games whose state is a small dictionary. Such a game implements only a move handler.
 - `tree` is the immutable sorted map that both state machines are built on.
 - `coding` has the codecs and the command parser, and `chunks` splits snapshots into chunks.
 - `changes` notifies the handles when the state changes.

@@ -1,9 +1,10 @@
 """Change notification, errors and reply encoding, shared by the dictionary and the queue.
 
-After each batch of commands, the library calls the state machine's `view` method in the member's thread. That
-method calls every listener in the state machine's `Listeners` registry. The view that it returns becomes
-`member.state`, and holds a reference to the registry. This is how a `Dictionary` or a `Queue` finds the registry
-in order to subscribe to changes.
+Each of the two state machines keeps a registry of callbacks, a `Listeners` object. After each batch of commands,
+the library calls the state machine's `view` method, which runs those callbacks in the member's thread.
+
+Every view holds a reference to the registry, and the latest view is available as `member.state`. A `Dictionary` or
+a `Queue` can therefore reach the registry and add its own callback.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ class Full(failover.FailoverError):
 
 
 class NotHeld(failover.FailoverError):
-    """This process no longer holds the queue item.
+    """Raised when this process tries to acknowledge or return a queue item that it no longer holds.
 
-    The item was made available to other consumers again, or this process has already acknowledged or returned it.
+    Either the queue has taken the item back for redelivery, or this process has already called `done` or `nack`.
     """
 
 
@@ -47,10 +48,10 @@ class Listeners:
     def __init__(self) -> None:
         self._listeners: dict[object, Callable[[], None]] = {}
         self.is_used = False
-        """True while a `Queue` is open on this member, so that a second `Queue` can be refused.
+        """True while a `Queue` is open on this member.
 
-        If a member registers a second consumer, the state machine assumes that the member has restarted, and
-        removes the first consumer.
+        A member must not open a second `Queue`, because each `Queue` registers as a consumer. The state machine
+        would mistake the second registration for a restart of the member, and would remove the first consumer.
         """
 
     def notify(self) -> None:
@@ -88,12 +89,12 @@ async def wait_until(member: failover.Member, listeners: Listeners, condition: C
 async def wait_for_index(
     member: failover.Member, listeners: Listeners, index: Callable[[], int], reached: int
 ) -> None:
-    """Wait until this member has applied the command at log index `reached`.
+    """Wait until this member has applied the log up to the index given in `reached`.
 
-    `index` is a function that returns the last applied log index.
+    `index` is a function that returns the index of the last applied command.
 
-    If the member stops first, this function returns instead of raising `Closed`. The caller took `reached` from
-    the command's reply, so the command has succeeded in any case.
+    If the member stops first, this function returns normally instead of raising `Closed`. Callers wait only for
+    commands that have already succeeded, so an error would be misleading.
     """
     with suppress(failover.Closed):
         await wait_until(member, listeners, lambda: index() >= reached)

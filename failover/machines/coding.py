@@ -1,8 +1,8 @@
 """Binary encoding helpers for the built-in state machines, and the codecs for user keys and values.
 
-The state machines store and compare only bytes. A codec converts between those bytes and the application's values,
-and it runs only when the application reads or writes a value. The dictionary and the queue never decode a value in
-`apply`, so no value can make them fail or diverge.
+The state machines store and compare only bytes. A codec converts between those bytes and the application's values.
+It runs only when the application reads or writes a value, and never in the dictionary's or the queue's `apply`
+method. An undecodable value therefore cannot crash these state machines or make their replicas diverge.
 """
 
 from __future__ import annotations
@@ -35,9 +35,10 @@ def sized(data: bytes, size: int = 2) -> bytes:
 
 
 class Reader:
-    """Parses data that was encoded with the functions `number` and `sized`.
+    """Reads big-endian integers and length-prefixed byte strings from a buffer.
 
-    Invalid input raises MalformedBytes, and never any other exception.
+    This is the inverse of this module's `number` and `sized` functions. Invalid input raises MalformedBytes, and
+    never any other exception.
     """
 
     def __init__(self, data: bytes) -> None:
@@ -160,8 +161,8 @@ def _refuse(*_: object) -> NoReturn:
     raise ValueError("only None, bool, int, float, str, bytes, list and dict can be stored")
 
 
-# The CBOR tags that cbor2 decodes by itself. They must be rejected one by one, because cbor2 calls `tag_hook` only
-# for other tags.
+# The CBOR tags for which cbor2 has built-in decoders. The `PLAIN` codec rejects all tags, and its `tag_hook`
+# catches most of them. However, cbor2 bypasses that hook for the tags listed here, so each needs an override.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 _REFUSED_TAGS = dict.fromkeys(_KNOWN_TAGS, _refuse)
 
@@ -196,9 +197,10 @@ TEXT: Codec[str] = _Text()
 RAW: Codec[bytes] = _Raw()
 """Codec that passes bytes through unchanged, for applications with their own encoding."""
 PLAIN: Codec[Any] = _Plain()
-"""Codec for None, bool, int (up to 64 bits), float, str, bytes, and lists and dicts of these.
+"""Codec for None, bool, int (up to 64 bits), float, str and bytes, and for lists and dicts of such values.
 
-Tuples are decoded as lists. Unlike in Python, `1`, `1.0` and `True` are three different values.
+Tuples are decoded as lists. `1`, `1.0` and `True` have different encodings, so a replicated dictionary treats them
+as unequal, although Python does not.
 """
 
 

@@ -1,8 +1,8 @@
-"""The replicated dictionary's handle for trio programs: a thin wrapper around a member.
+"""The replicated dictionary's API for trio programs.
 
-Reads use the latest local view and return immediately. Writes go through the host and return once the local view
-includes the change, so callers always read their own writes. Use `latest` for a read that must include every write
-committed before it.
+A read uses this member's copy of the dictionary and returns immediately. A write goes through the host and returns
+once this member's copy includes the change. Callers therefore always read their own writes. To be sure of also
+reading the writes of other members, call `Dictionary.latest`.
 
     async with failover.machines.open_dictionary(storage="board.db", create=True) as board:
         await board.set("a", 1)
@@ -132,12 +132,14 @@ class Dictionary(Reads[K, V]):
         *,
         timeout: float | None = None,  # noqa: ASYNC109  # as above
     ) -> bool:
-        """Atomically apply all of `write` if every condition in `expect` holds. Return True if it was applied.
+        """Atomically write several keys, provided that every condition in `expect` holds.
+
+        Returns True if the keys were written. The whole encoded transaction, including keys, is limited to 65,536
+        bytes.
 
         Args:
             expect: Up to 256 keys and the values that they must have. `ABSENT` means that the key must not exist.
-            write: Up to 256 keys and their new values. `ABSENT` deletes the key. The whole encoded transaction,
-                including keys, is limited to 65,536 bytes.
+            write: Up to 256 keys and their new values. `ABSENT` deletes the key.
             timeout: Seconds to wait for the reply. None means `Settings.request_timeout_s`.
         """
         return await self._change(expect, write, timeout)
@@ -215,9 +217,11 @@ class Dictionary(Reads[K, V]):
 class Draft(Generic[K, V]):
     """The transaction that `Dictionary.update` passes to your function. Read and write it like a dict.
 
-    Reads return the values that the dictionary had when the draft was created, unless the draft has overwritten
-    them. The writes are applied only if none of the keys that were read have changed. A key that was absent must
-    still be absent. A draft does not support iteration.
+    A draft shows the dictionary as it was when the draft was created, plus the draft's own writes. A draft does
+    not support iteration.
+
+    The writes are applied to the dictionary only if every key that your function read is still unchanged. If your
+    function read a missing key, that key must still be missing.
     """
 
     def __init__(self, picture: DictionaryView[K, V]) -> None:

@@ -88,7 +88,7 @@ def start_dictionary(
     size_max: int = SIZE_MAX,
     **options: Any,
 ) -> Iterator[DictionaryThread[K, V]]:
-    """Start a member that replicates a dictionary in a background thread, and yield a `DictionaryThread`.
+    """Start a member in a background thread, and yield a handle to its replicated dictionary.
 
     This is a synchronous context manager. See `open_dictionary` and `start_member` for the arguments.
     """

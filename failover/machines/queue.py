@@ -1,11 +1,11 @@
 """The replicated queue's API for trio programs.
 
-Producers add items, and each item is delivered to one consumer, which acknowledges it. `get` waits until this
-member's copy of the queue shows an item in the topic, and only then asks the host for the item. If two consumers
-ask for the same item, the consumer whose command comes first in the log gets it.
+Producers add items to named topics. Each item is delivered to one consumer, which acknowledges it. `Queue.get`
+waits until this member's copy of the queue shows an item in the topic, and only then asks the host for the item.
+If two consumers compete for an item, the request that comes first in the log wins.
 
-The items of an unresponsive consumer are redelivered after a timeout. A background task periodically restarts that
-timeout for this process. The task also removes consumers that have timed out or left the cluster.
+If a consumer is unresponsive for longer than its *visibility timeout*, its items are redelivered. A background
+task keeps this process from timing out. The task also removes consumers that have timed out or left the cluster.
 
     async with failover.machines.open_queue(storage="jobs.db", create=True) as queue:
         await queue.put("mail", {"to": "ann"})
@@ -52,9 +52,9 @@ MAINTENANCE_INTERVAL_S = 1.0
 Each run renews this process's hold on its unacknowledged items and removes expired consumers.
 """
 OVERDUE_S = 2.0
-"""The extra time, in seconds, that a member other than the host waits before removing an expired consumer.
+"""How long the other members wait for the host to remove an expired consumer, in seconds.
 
-The delay lets the host remove the consumer first.
+After this delay, they request the removal themselves.
 """
 RELEASE_TIMEOUT_S = 1.0
 """How many seconds a closing `Queue` waits for the host to take back its unacknowledged items."""
@@ -62,11 +62,14 @@ MEMBER_ID_SIZE = 32
 
 
 class Item:
-    """An item that was taken from the queue, and that no other consumer can get while this process holds it.
+    """An item that this process has taken from the queue.
 
-    This process holds the item until it calls `done` or `nack`, or until it is unresponsive for longer than the
-    visibility timeout (`hold_s`). As an async context manager, the item calls `done` if the block succeeds and
-    `nack` if the block raises an exception.
+    No other consumer can get the item while this process holds it. The hold ends when you call `done` or `nack`.
+    It also ends if this process is unresponsive for longer than the visibility timeout, the `hold_s` argument of
+    `open_queue` or `use_queue`.
+
+    In an `async with` statement, the item calls `done` if the block succeeds, and `nack` if the block raises an
+    exception.
     """
 
     __slots__ = ("_consumer", "_is_settled", "_queue", "body", "number", "topic")
@@ -77,7 +80,10 @@ class Item:
         self._is_settled = False
         self.topic = topic
         self.number = item
-        """The item's ID. Later items have higher numbers, and a redelivered item keeps its number."""
+        """The number that identifies the item. Items that are added later have higher numbers.
+
+        An item keeps its number when it is redelivered.
+        """
         self.body = body
         """The item's encoded value."""
 
@@ -106,12 +112,12 @@ class Item:
         self._is_settled = True
 
     async def nack(self) -> None:
-        """Return the item to its original position in the queue for redelivery.
+        """Put the item back at its original position in the queue, so that it is delivered again.
 
-        Raises the same errors as `done`. The item is returned even if the call is canceled.
+        The item is put back even if the call is canceled. Raises the same errors as `done`.
         """
         self._check()
-        # This object is never used again. A redelivery creates a new `Item`, even in the same process.
+        # The flag is never reset. If this process gets the same item again, it gets a new `Item` object.
         self._is_settled = True
         await self._queue.give_back(self._consumer, self.number)
 
@@ -155,8 +161,8 @@ class _BackgroundCall(Generic[T]):
             self.result = await function()
         except failover.FailoverError as error:
             self._error = error
-        # This task is canceled when the queue closes. The caller can be a task outside the queue's `with` block,
-        # which is not canceled, so give it an error to raise.
+        # Closing the queue cancels this task. However, the caller is not canceled if it runs outside the queue's
+        # `with` block. Store an error for such a caller to raise.
         except trio.Cancelled:
             self._error = failover.Closed(
                 "the queue was closed during the call; any items that this process held will be redelivered"
@@ -212,8 +218,8 @@ class Queue:
         Raises:
             UsageError: If the topic or value is invalid or too large. Nothing was added.
             Full: If the queue has reached `size_max`. Nothing was added.
-            OutcomeUnknown: If no reply arrived in time. The item may have been added or may still be, at most
-                once.
+            OutcomeUnknown: If no reply arrived in time. The item may have been added, or may be added later. It is
+                never added twice.
         """
         body = self.view.values.encode(value)
         if len(body) > BODY_SIZE_MAX:
@@ -248,8 +254,8 @@ class Queue:
     async def _take(self, topic: str, coded: bytes) -> Item | None:
         """Ask the host for an item. Return None if another consumer emptied the topic first.
 
-        The request runs in a background task. If the caller is canceled, the reply is still received, and the item
-        is returned to the queue.
+        The request runs in a background task, so it completes even if the caller is canceled. In that case, the
+        item is put back in the queue.
         """
         call = self._start_background(partial(self._request_item, topic, coded))
         try:
@@ -282,8 +288,9 @@ class Queue:
             if code == NO_CONSUMER:
                 self._clear_registration(consumer)
                 continue
-            # Wait until this member's copy of the queue shows that the item was taken, whether by this consumer or
-            # by another. Otherwise, `get` would see the item as available and request it again.
+            # Wait until this member's copy of the queue has caught up with the reply. A stale copy would still
+            # show the item as available, and `get` would request it again. This also applies if another consumer
+            # took the item.
             await self._wait_applied(index)
             self.member.check_open()
             if code == EMPTY:
@@ -300,9 +307,9 @@ class Queue:
         await self._settle(queue_machine.FINISH, taker, item)
 
     async def give_back(self, taker: bytes, item: int) -> None:
-        """Put back the item with the number `item`, which the consumer with the key `taker` holds.
+        """Put an item back in the queue. Applications should call `Item.nack` instead.
 
-        Applications should call `Item.nack`, which calls this method.
+        `item` is the item's number, and `taker` is the key that identifies the consumer holding the item.
         """
         await self._start_background(partial(self._settle, queue_machine.BACK, taker, item)).wait()
 
@@ -322,9 +329,10 @@ class Queue:
     # --- consumer registration and keepalive ---
 
     async def _ensure_registered(self) -> bytes:
-        """Return this process's consumer key. Register the process as a consumer first, if necessary.
+        """Register this process as a consumer if necessary, and return the key that identifies it.
 
-        If an earlier process of this member left a consumer behind, registering removes that consumer.
+        If this member was restarted, its previous process may still be registered. The new registration replaces
+        the old one.
         """
         async with self._registration_lock:
             self._check()
@@ -352,9 +360,12 @@ class Queue:
     async def tend(self) -> None:
         """Run the queue's background maintenance. `use_queue` starts this task automatically.
 
-        If an earlier process of this member left a consumer behind, the task first replaces that consumer. The
-        task then periodically restarts this process's visibility timeout, so that its items are not redelivered.
-        It also removes consumers that have timed out or whose member has left the cluster.
+        If this member was restarted, its previous process may still be registered as a consumer. The task first
+        replaces that registration.
+
+        The task then periodically reports that this process is alive, so that the items it holds are not
+        redelivered. The task also removes a consumer if the consumer has timed out, or if its member has left the
+        cluster.
         """
         with suppress(failover.FailoverError):
             await self.member.read_barrier()
@@ -449,8 +460,8 @@ async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> Async
     Args:
         member: A member that was opened with a `QueueMachine`.
         hold_s: The visibility timeout, from 1 to 3,600 seconds. If this process is unresponsive for that long, the
-            items that it holds are redelivered. Time without a host does not count. A running process restarts the
-            timeout automatically, so it can take as long as it needs to handle an item.
+            items that it holds are redelivered. The timeout is paused while the cluster has no host. A background
+            task keeps restarting the timeout, so your code can take as long as it needs to handle an item.
 
     Raises:
         UsageError: If the member does not run a `QueueMachine`, the member already has a `Queue`, or `hold_s` is
@@ -487,15 +498,17 @@ async def open_queue(
     hold_s: float = HOLD_S,
     **options: Any,
 ) -> AsyncIterator[Queue]:
-    """Open a member that replicates a queue, and yield a `Queue` handle. Combines `open_member` and `use_queue`.
+    """Open a member that replicates a queue, and yield a `Queue` handle.
 
-    The codec and `size_max` must be the same on all members. Raises the same errors as `open_member`.
+    This function combines `open_member` and `use_queue`, and raises the same errors as `open_member`. The codec
+    and `size_max` must be the same on all members.
 
     Args:
         values: The codec for items: `PLAIN`, `TEXT` (str), `RAW` (bytes) or your own.
-        size_max: Maximum total size of all items and their topic names in bytes, counting 300 bytes of overhead
-            per item. Defaults to 64 MiB.
-        hold_s: The visibility timeout in seconds. See `use_queue`.
+        size_max: The capacity of the queue in bytes, 64 MiB by default. Each item uses its encoded size, plus the
+            size of its topic name, plus 300 bytes of overhead.
+        hold_s: The visibility timeout, in seconds. If this process is unresponsive for that long, the items that
+            it holds are redelivered. See `use_queue`.
         options: Passed to `open_member`, for example `storage`, `ticket` and `create`.
     """
     async with (

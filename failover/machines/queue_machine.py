@@ -1,12 +1,15 @@
 """The replicated queue's state machine, which tracks items and the consumers that hold them.
 
 An item is either ready for delivery or held by one consumer. An acknowledged item is deleted. The items of a topic
-are delivered in FIFO order.
+are delivered in FIFO order. An item is redelivered only if its consumer puts it back, or if the consumer is
+removed.
 
-A consumer (a "taker" in the public API) is one process of one member. Each consumer chooses its own visibility
-timeout, which is measured on the cluster's replicated clock. A consumer is removed when its timeout expires, when
-it unregisters, or when a newer process of the same member registers. Its items then become ready again at their
-original positions. An item is redelivered only if its consumer is removed or returns the item.
+A consumer is a member's process that has registered to take items. The public API also calls it a "taker". Each
+consumer chooses a *visibility timeout*, which limits how long it can be unresponsive. The timeout is measured on
+the cluster's replicated clock.
+
+A consumer is removed when it times out or unregisters, or when its member restarts and registers again. The
+consumer's items then return to their original positions in the queue.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ TOPIC_SIZE_MAX = 255
 BODY_SIZE_MAX = 60_000
 """Maximum size of an encoded item, in bytes."""
 ITEM_COST = 300
-"""The bytes that each item adds to the queue's size beyond its data, to cover Python's memory overhead."""
+"""Python's approximate memory overhead per item, in bytes. It counts toward the queue's size limit."""
 SIZE_MAX = 64 * 1024 * 1024
 HOLD_MIN_S, HOLD_MAX_S = 1.0, 3_600.0
 CONSUMERS_MAX = 256
@@ -83,12 +86,15 @@ class QueueMachine:
             if kind not in self._kinds:
                 raise failover.MalformedBytes("unknown command kind")
             return self._kinds[kind](reader, context.sender or b"")
-        # The handlers parse the whole command first, so it has not changed the state.
+        # Each handler parses the whole command before acting on it, so a malformed command has no effect.
         except failover.MalformedBytes:
             return self._reply(MALFORMED)
 
     def view(self) -> QueueView:
-        """Notify the change listeners, and return an immutable view of the queue without copying its data."""
+        """Return an immutable view of the queue, without copying its data.
+
+        This also runs the callbacks that have subscribed to changes of the queue.
+        """
         self._listeners.notify()
         return QueueView(self._state, self._values, self._listeners)
 
@@ -251,8 +257,8 @@ class QueueMachine:
         for key, consumer in state.consumers.items():
             if consumer.until_us <= state.time_us:
                 self._remove_consumer(key)
-        # Skip further scans until the earliest timeout. With no consumers, use 0 so that the next command scans
-        # again. Otherwise, the timeout of a consumer that registers later would be missed.
+        # No scan is needed until the first of the remaining consumers is due to expire. If there are no consumers,
+        # 0 makes the next command scan again.
         self._due_us = min((consumer.until_us for _, consumer in state.consumers.items()), default=0)
 
     def _remove_consumer(self, key: bytes) -> None:

@@ -34,7 +34,10 @@ class Consumer:
     hold_us: int
     """The visibility timeout in microseconds: how long the consumer may be unresponsive before it is removed."""
     until_us: int
-    """The cluster time, in microseconds, at which the consumer expires unless it sends another command."""
+    """When the consumer expires, in microseconds on the cluster's replicated clock.
+
+    The consumer can postpone this deadline by sending another command.
+    """
 
     def encode(self) -> bytes:
         """Serialize the consumer for snapshots and digests."""
@@ -101,7 +104,7 @@ class QueueView:
 
     @property
     def time_us(self) -> int:
-        """The cluster time of the last command included in this view, in microseconds."""
+        """The timestamp of the last command in this view, in microseconds on the cluster's replicated clock."""
         return self._state.time_us
 
     @property
@@ -125,7 +128,10 @@ class QueueView:
 
     @property
     def takers(self) -> tuple[tuple[bytes, Consumer], ...]:
-        """The registered consumers, as `(key, consumer)` pairs."""
+        """The consumers that have registered to take items, as `(key, consumer)` pairs.
+
+        The key is the ID that the queue assigned to the consumer when it registered.
+        """
         return tuple(self._state.consumers.items())
 
     def holds_any(self, taker: bytes) -> bool:

@@ -81,7 +81,7 @@ def start_queue(
     hold_s: float = HOLD_S,
     **options: Any,
 ) -> Iterator[QueueThread]:
-    """Start a member that replicates a queue in a background thread, and yield a `QueueThread`.
+    """Start a member in a background thread, and yield a handle to its replicated queue.
 
     This is a synchronous context manager. See `open_queue` and `start_member` for the arguments.
     """

@@ -46,11 +46,15 @@ class Rules:
         return {}
 
     def play(self, state: dict[Any, Any], move: Any, context: Context) -> Any:
-        """Apply a move to `state` in place, or leave it unchanged, and return the reply for the player.
+        """Handle a player's move, and return the reply for that player.
 
-        This method must be deterministic and depend only on its arguments: use `context.time` for the clock and
-        `context.random` for random numbers. If it raises an exception, the state is rolled back and the player
-        receives a reply such as `{"error": "KeyError: 'take'"}`.
+        Modify `state` in place. To reject the move, leave `state` unchanged.
+
+        This method must be deterministic and depend only on its arguments. Use `context.time` for the clock and
+        `context.random` for random numbers.
+
+        If the method raises an exception, the state is rolled back. The player then receives a reply that
+        describes the exception, such as `{"error": "ValueError: not your turn"}`.
         """
         raise NotImplementedError(f"{type(self).__name__} needs a method `play(self, state, move, context)`")
 

@@ -125,8 +125,8 @@ def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | No
             old.pop()
             new.pop()
         elif isinstance(one, _Node) and not (isinstance(two, _Node) and two.height > one.height):
-            # Expand the taller of the two nodes, because the shorter one may be a shared subtree inside it. Such a
-            # subtree then reaches the top of both stacks intact, and is skipped.
+            # Always expand the taller node first. The shorter node may be a subtree that both trees share. If so,
+            # it later appears on top of both stacks at once, and the first `if` above skips it.
             _expand(old)
         elif isinstance(two, _Node):
             _expand(new)
@@ -199,7 +199,8 @@ def _split(node: _Node) -> list[_Node]:
     size = len(node.keys)
     if size <= FANOUT_MAX:
         return [node] if size else []
-    # Split unevenly, so that inserting keys in ascending order (the common case) leaves nodes mostly full.
+    # Keys are usually inserted in ascending order, so the left node is unlikely to grow again. If the node is only
+    # one entry too large, split it unevenly to leave the left node mostly full.
     at = FANOUT_MAX - FANOUT_MIN if size == FANOUT_MAX + 1 else size // 2
     return [
         _Node(node.height, node.keys[:at], node.children[:at]),
