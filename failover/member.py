@@ -93,7 +93,10 @@ class Member(Generic[View]):
 
     @property
     def epoch(self) -> Epoch | None:
-        """An id for this member's current time as the host, or None if this member is not the host."""
+        """The current `Epoch` if this member is the host, or else None.
+
+        An epoch identifies the period during which one member is the host.
+        """
         session = self._parts.server.session
         return session.epoch if session is not None and session.is_running() else None
 
@@ -117,17 +120,19 @@ class Member(Generic[View]):
         Each member can have at most 64 requests in flight, and further calls wait. A canceled request may or may
         not be applied, but it is never applied more than once.
 
-        The cluster remembers the 256 greatest idempotency keys of each member, together with their replies. It
-        forgets keys sooner if the stored replies of all members exceed 4 MiB. Once a key has been forgotten, no
-        request with that key or a smaller one is applied.
+        To retry a request safely, give it an idempotency key. A request that repeats a key gets the original reply
+        and is not applied again. This holds even if the member has been restarted from the same storage.
+
+        The cluster remembers the last 256 keys of each member, in sort order, together with their replies. It
+        forgets keys sooner if the stored replies of all members exceed 4 MiB. A request is never applied if its
+        key has been forgotten, or sorts before a forgotten key.
 
         Args:
             body: The request, 1 to 65,536 bytes. The host's server function receives it. If there is no server
                 function, the request goes straight to `StateMachine.apply`.
             timeout: How long to wait, in seconds. Defaults to `Settings.request_timeout_s`.
-            key: An idempotency key of 1 to 64 bytes, usually from `new_key`. A request that repeats a key gets the
-                original reply and is not applied again. This holds even if the member has been restarted from the
-                same storage. Each new key must sort after this member's earlier keys, in byte order.
+            key: An idempotency key of 1 to 64 bytes, usually from `new_key`. Each new key must sort after this
+                member's earlier keys, in byte order.
 
         Returns:
             The reply from `StateMachine.apply`. The request was applied exactly once.
@@ -165,11 +170,11 @@ class Member(Generic[View]):
         return self._parts.context.events.take()
 
     def send_unreliable(self, body: bytes, to: MemberId | Literal["host", "all"] = "host") -> None:
-        """Send a best-effort message that bypasses the log, such as a position update. Never blocks.
+        """Send a best-effort message, such as a position update, without adding it to the log. Never blocks.
 
-        The message may be lost, duplicated or reordered. It is delivered only if the sender and the recipient have
-        seen the same latest host election. A member therefore never receives a message from before a host
-        migration once it has received one from after that migration.
+        The message may be lost, duplicated or reordered. However, messages are never reordered across a host
+        migration. Once a member knows of a new host, it discards any message that was sent under an earlier host.
+        It also discards messages that were sent under a host that it does not know of yet.
 
         The message is dropped if there is no host, or if there is no connection to the recipient yet. It is also
         dropped if sending it would exceed the rate limit `Settings.unreliable_peer_bytes_per_s`. Drops are counted
@@ -262,12 +267,12 @@ class Member(Generic[View]):
     def relist(self, title: str) -> None:
         """Change the title under which the game is listed on the LAN, for example to "Ada · 2 of 4 seats".
 
-        The listing is created by `short_code(listed=...)`. It ends when the code expires or has no uses left, and
-        this method then does nothing.
+        To list the game in the first place, call `short_code(listed=...)`. The listing disappears when the short
+        code expires or is used up. After that, this method does nothing.
 
         Raises:
-            UsageError: The title is invalid, or no short code was ever opened. Also raised if the latest code has
-                been closed or was opened without `listed`.
+            UsageError: The title is invalid, or this member has never opened a short code. Also raised if the
+                latest code has been closed, or was opened without the `listed` argument.
             Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
@@ -302,7 +307,10 @@ class Member(Generic[View]):
 
     @property
     def joiners(self) -> tuple[JoinRequested, ...]:
-        """The joiners waiting for `admit` or `refuse`, oldest first; empty unless this member is host."""
+        """The joiners that are waiting for you to call `admit` or `refuse`, oldest first.
+
+        The tuple is empty unless this member is the host.
+        """
         return self._parts.approval.waiting
 
     def admit(self, member: MemberId) -> None:
@@ -360,21 +368,21 @@ class Member(Generic[View]):
         return self._parts.generations.loss()
 
     async def continue_alone(self, *, accept_loss: bool = False) -> Loss:
-        """Force recovery from quorum loss by making this member the cluster's only member and its host.
+        """Recover from quorum loss by making this member the cluster's only member and its host.
 
-        Use this after `QuorumLost`, if the players agree that the missing members will not return. A typical case
-        is a two-player game in which the other player's computer has failed.
+        Use this after a `QuorumLost` event, if the players agree that the missing members will not return. A
+        typical case is a two-player game in which the other player's computer has failed.
 
-        This member keeps its whole log and starts a new branch of the cluster's history, called a generation. Any
-        commands that the other members committed without this member are lost. This member cannot always tell
-        whether such commands exist. If the other members also keep playing, there are two separate games, which
-        are never merged (see `GenerationMet`).
+        This member keeps its whole log and starts a new branch of the cluster's history, called a generation. If
+        the other members committed commands that this member never received, those commands are lost. This member
+        cannot always detect such a loss. If the other members also keep playing, there are two separate games,
+        which are never merged (see `GenerationMet`).
 
-        Canceling the call does not undo it.
+        Canceling the call does not undo the recovery.
 
         Args:
-            accept_loss: Continue even if committed commands are known to be lost. Show the players the result of
-                `loss()` first.
+            accept_loss: Continue even if this member knows that committed commands will be lost. Show the players
+                the result of `loss()` first.
 
         Returns:
             A report of what was lost. The call returns once this member is the host, or after
@@ -393,18 +401,19 @@ class Member(Generic[View]):
         return loss
 
     def rejoin(self, generation: Generation) -> None:
-        """Abandon this member's branch of the cluster's history, and join the branch `generation` instead.
+        """Abandon this member's branch of the cluster's history, and join another branch instead.
 
-        Take `generation` from a `GenerationMet` event. The call cannot be undone.
+        A branch is called a generation, and is created by `continue_alone`. Pass the id that a `GenerationMet`
+        event reported as `generation`. The call cannot be undone.
 
         The member stops with the error `Superseded`. When you reopen its storage file, the member joins the other
-        branch under the same id. Log entries that the other branch lacks are saved in a file next to the storage
-        file. The `Rejoined` event gives the path of that file.
+        branch and keeps its member id. If its log has entries that the other branch lacks, they are saved in a
+        separate file next to the storage file. The `Rejoined` event gives the path of the separate file.
 
         Raises:
             UsageError: This member has not seen any member of that generation.
-            Refused: This member has belonged to that generation before, and cannot return to it with a different
-                log. Join with a new storage file and a ticket instead.
+            Refused: This member has already left that generation once. It cannot return, because its log has since
+                diverged. Join with a new storage file and a ticket instead.
             Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
@@ -429,9 +438,9 @@ class Member(Generic[View]):
     async def leave(self) -> None:
         """Permanently leave the cluster. If this member is the host, it first hands over the host role.
 
-        The call waits until the remaining members could recover from a crash without this member. If they stop
-        responding, the call returns after `Settings.request_timeout_s`. You can delete the storage file once the
-        call has returned.
+        The call waits until the remaining members no longer need this member's vote, even to recover from a crash.
+        If they stop responding, the call returns after `Settings.request_timeout_s`. You can delete the storage
+        file once the call has returned.
 
         Raises:
             Refused: This member is the only voter; close it instead.

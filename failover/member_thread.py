@@ -74,9 +74,12 @@ class MemberThread(Generic[View]):
     If the member is closed during the call, the future raises `OutcomeUnknown`. If the member was already closed,
     the future raises `Closed`, and the call had no effect.
 
-    Normally, `start_member` creates and opens a `MemberThread` for you. To let the player cancel a slow join, call
-    the constructor yourself. `options` is a dictionary of the keyword arguments for `open_member`. Then call
-    `start`, which blocks. To cancel, call `close` from another thread, which makes `start` raise `Closed`.
+    Normally, `start_member` creates and opens a `MemberThread` for you. If the player must be able to cancel a
+    slow join, take these steps instead:
+
+    1. Call the constructor. Pass the keyword arguments for `open_member` in the `options` dictionary.
+    2. Call `start`, which blocks until the member is open.
+    3. To cancel, call `close` from another thread. `start` then raises `Closed`.
     """
 
     def __init__(self, machine: StateMachine[View], options: dict[str, Any]) -> None:
@@ -115,9 +118,9 @@ class MemberThread(Generic[View]):
         If this member is the host, it first hands over the host role. The call blocks for up to two seconds, plus
         the time that the server function takes to exit.
 
-        In an asyncio program, use `async with` or `await asyncio.to_thread(member.close)` instead. A direct call
-        blocks the event loop, and would deadlock if the server function needed that loop in order to exit. A
-        direct call from an event loop therefore stops waiting after ten seconds.
+        In an asyncio program, use `async with` or `await asyncio.to_thread(member.close)`. Calling `close`
+        directly blocks the event loop. If the server function is waiting for that loop, the two threads deadlock.
+        To break such a deadlock, `close` gives up after ten seconds when it is called from an event loop.
         """
         self._is_closed = True
         if self._thread.ident is None:
@@ -206,7 +209,10 @@ class MemberThread(Generic[View]):
 
     @property
     def epoch(self) -> Epoch | None:
-        """An id for this member's current time as the host, or None if this member is not the host."""
+        """The current `Epoch` if this member is the host, or else None.
+
+        An epoch identifies the period during which one member is the host.
+        """
         return self._member.epoch
 
     def poll(self) -> list[Event]:
@@ -216,10 +222,11 @@ class MemberThread(Generic[View]):
     # --- unreliable messages: thread-safe, return immediately ---
 
     def send_unreliable(self, body: bytes, to: MemberId | Literal["host", "all"] = "host") -> None:
-        """Queue a best-effort message for the member's thread to send. Never blocks. See `Member.send_unreliable`.
+        """Queue a best-effort message for the member's thread to send. Never blocks.
 
-        In addition to the cases listed there, the message is dropped if the member is closed, or if 256 newer
-        messages are queued before the thread sends it. These drops are not counted in the member's status.
+        `Member.send_unreliable` explains when a message is dropped. This method adds two more cases: the member is
+        closed, or the queue overflows. The queue keeps the newest 256 messages. These two kinds of drops are not
+        counted in the member's status.
 
         Raises:
             UsageError: `body` has an invalid size, or `to` is not a valid recipient.
@@ -259,9 +266,10 @@ class MemberThread(Generic[View]):
         return self._call(lambda: self._member.invite(uses=uses, expires_s=expires_s))
 
     def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> CallResult[str]:
-        """Return a future for a new short code, with which players can join. See `Member.short_code`.
+        """Create a short code that players can type to join, and return a future for it.
 
-        If you pass a title in `listed`, the code is published on the LAN, so anyone there can join.
+        If you pass a title as the `listed` argument, the code is published on the LAN, and anyone on the LAN can
+        join. See `Member.short_code`.
         """
         return self._call(lambda: self._member.short_code(uses=uses, valid_s=valid_s, listed=listed))
 
@@ -363,9 +371,9 @@ class MemberThread(Generic[View]):
         Closing the member cancels the task, and the future then raises `OutcomeUnknown`. If the future raises
         `Closed`, the task never started. Canceling the future has no effect once the task has started.
 
-        The function must not block, because that would keep the member from handling requests and commands. If the
-        function blocks anyway, a separate thread keeps sending heartbeats for up to `Settings.serve_hang_s`. Only
-        the built-in UDP transport has that thread.
+        The function must not block, because that would keep the member from handling requests and commands. With
+        the built-in UDP transport, a member that blocks anyway stays connected for up to `Settings.serve_hang_s`,
+        because a separate thread sends its heartbeats. A custom transport has no such thread.
         """
         return self._call(lambda: function(self._member))
 

@@ -49,10 +49,12 @@ Raft messages use the numbers 1 to 63, and all other messages use 64 and above. 
 """
 
 INTRODUCED_MAX = 70
-"""The maximum number of members in an `Introduction` (member list) message.
+"""The maximum number of members that an `Introduction` message can list.
 
-The recipient may contact every listed member, so this limit bounds the traffic that one message can cause. It
-exceeds `MEMBERS_MAX` because clusters of the first release could have 69 members: 5 voters and 64 learners.
+The recipient might contact every listed member, so this limit bounds the traffic that one message can cause.
+
+The limit is higher than `MEMBERS_MAX` for compatibility. The library's first release allowed 69 members: 5 voters
+and 64 learners.
 """
 LINEAGE_MAX = 5
 """The maximum number of generations (history branches) in a `Lineage` message, which must fit in a datagram."""
@@ -62,9 +64,11 @@ LINEAGE_MAX = 5
 class Ask:
     """A request from a member to the host.
 
-    `term` is the Raft term of the host that the request is meant for. The host of any other term drops the
-    request, so a duplicate that arrives after a host migration is harmless. The fields `session`, `number` and
-    `answered_below` let the cluster recognize a retried request; see `Caller`.
+    `term` is the Raft term of the host that the request is meant for. A host drops requests whose term differs
+    from its own, so a duplicate that arrives after a host migration is harmless.
+
+    The cluster uses the fields `session`, `number` and `answered_below` to recognize retried requests. The
+    `Caller` class documents these fields.
     """
 
     term: Term
@@ -97,9 +101,9 @@ class Verdict(IntEnum):
     APPLIED = 1
     REFUSED = 2
     UNKNOWN = 3
-    """The request is older than the deduplication window, so the host cannot know whether it was applied."""
+    """The request is so old that the cluster no longer remembers whether it was applied."""
     WAITING = 4
-    """The request asked to admit a joiner, but the host's application has not approved or refused it yet.
+    """The sender asked the host to admit a joiner, but the host's application has not decided yet.
 
     The request had no effect. The sender should ask again later, in a new request.
     """
@@ -127,10 +131,10 @@ class AskReadIndex:
 
 @immutable
 class AnswerReadIndex:
-    """The message that the leader sends in reply to `AskReadIndex`.
+    """The leader's reply to `AskReadIndex`, which carries the leader's commit index.
 
-    It carries the leader's commit index at the time when the request arrived. The leader replies only while it
-    holds its lease.
+    The leader reports the index as of the moment when the request arrived. It replies only while it holds its
+    lease, the period during which no other leader can be elected.
     """
 
     number: int
@@ -166,7 +170,8 @@ class Farewell:
 class AskIntroduction:
     """Asks another member for the current member list.
 
-    A member sends this when it cannot find a leader, because the new host may be a member that it does not know.
+    A member sends this message when it cannot find a leader. Its own member list may be out of date, and may not
+    include the current leader.
     """
 
     applied_index: int
@@ -176,7 +181,7 @@ class AskIntroduction:
 class Introduction:
     """The sender's member list, sent in reply to `AskIntroduction`.
 
-    The recipient ignores the list if it knows of a leader.
+    The list helps the recipient to find the leader. A recipient that already knows the leader ignores the list.
     """
 
     members: Annotated[tuple[MemberInfo, ...], MaxSize(INTRODUCED_MAX)]
@@ -208,20 +213,20 @@ class JoinAccepted:
     """
 
     secrets: Annotated[tuple[Secrets, ...], MaxSize(SECRETS_MAX)]
-    """The cluster's shared secrets, newest version first.
+    """The cluster's shared secrets. They are rotated from time to time, and the newest version comes first.
 
-    A message that is sent over the network contains only the newest version. The joiner also saves a
-    `JoinAccepted` in its storage, and the saved one can contain older versions too.
+    On the network, this field contains only the newest version. A `JoinAccepted` is also saved in the joiner's
+    storage, where the field can contain older versions as well.
     """
     generation: Generation
     members: tuple[MemberInfo, ...]
     """The cluster's members, or as many as fit in one datagram. The joiner learns of the rest from the log."""
     version: Version
-    """The cluster's version of the game rules."""
+    """The version of the application's game rules that the cluster is currently running."""
     level: Level
-    """A version number for the library's own protocol features.
+    """The version of the library's own protocol features that the cluster is currently using.
 
-    Members may use only the features that exist at this level.
+    Members must not use a feature that was introduced in a later version.
     """
 
 
@@ -239,16 +244,17 @@ class JoinRefused:
 
 @immutable
 class Lineage:
-    """Describes the sender's generation (branch of the cluster's history) and the ones it was forked from.
+    """Reports which branch of the cluster's history the sender is on, and that branch's ancestors.
 
-    This is the only message that members of different generations exchange.
+    The history forks when a member calls `continue_alone`. This is the only message that members on different
+    branches exchange.
     """
 
     line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
-    """The branch of the cluster's history that the sender is on, followed by that branch's ancestors.
+    """The sender's branch of the cluster's history, followed by its parent branch, and so on.
 
-    The items are ordered newest first. Each ancestor records the log position at which it was forked. The first
-    item records the current end of the sender's log instead.
+    Each item includes a log index. For the sender's own branch, this is the end of the sender's log. For an older
+    branch, it is the index at which the next branch was forked off.
     """
     has_host: bool
     """Whether the sender's generation (branch of the cluster's history) currently has a host."""

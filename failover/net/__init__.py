@@ -1,12 +1,16 @@
-"""Encrypted UDP between members. Apart from the modules that own sockets or files, this package is sans-IO.
+"""Encrypted UDP communication between members.
 
-peers.py           the main loop's interface: the connections to all other members
+Most of this package does no I/O. The exceptions are the modules that manage sockets or files.
+
+peers.py           manages the connections to all other members; the main loop calls this module
 peer/              the connection to one member: handshakes, channels, paths, NAT traversal and relaying
-crypto/            Noise handshakes, cookies, encrypted channels, replay protection and copy detection
-frames.py          the frames inside a decrypted datagram; datagram.py has the datagram types and sizes
+crypto/            Noise handshakes, cookies, encryption, replay protection and detection of copied storage
+frames.py          the frames inside a decrypted datagram
+datagram.py        the datagram types and sizes
 transfers/         reliable transfer of snapshots and of messages larger than a datagram
 lan/               LAN discovery: short codes, lists of open games, and mDNS announcements
-sockets.py         the UDP transport; named_transport.py adapts a game's own network instead
+sockets.py         the UDP transport
+named_transport.py    an adapter for using a game's own networking instead of UDP
 diagnostics/       packet captures, key logs and fault injection, enabled through settings.py
 addresses.py, host_names.py, tickets.py, secrets.py    value types with their text and binary encodings
 link_profiles.py   models of network links, for fault injection
