@@ -133,7 +133,7 @@ class RelayedAddress(NamedTuple):
 
     relay: MemberId
     member: bytes
-    """The `short_id` of the member at the far end of the route."""
+    """The abbreviated ID (see `short_id`) of the member that is reached through the relay."""
 
     def __str__(self) -> str:
         return f"through {self.relay.hex()[:8]}"
@@ -161,19 +161,19 @@ def kind_of(address: AnyAddress | None) -> str:
 
 
 def is_safe_target(claimed: Address, own: Iterable[Address]) -> bool:
-    """Return whether it is safe to send to `claimed`, an unverified address of another member.
+    """Return whether it is safe to send to an address that another member has advertised.
 
-    Without this check, a malicious member could make its peers send traffic to a third party. `own` contains the
-    addresses of the local member.
+    `claimed` is the advertised address, which is unverified. `own` contains the local member's addresses. Without
+    this check, a malicious member could make its peers send traffic to a third party.
 
-    Multicast and broadcast addresses are always rejected. A loopback address is allowed only if all addresses in
-    `own` are loopback addresses, which protects other services on this computer. A port below 1024 is allowed only
-    if an address in `own` also has such a port.
+    Multicast and broadcast addresses are always rejected. To protect other services on this computer, a loopback
+    address is allowed only if the local member has nothing but loopback addresses. A port below 1024 is allowed
+    only if the local member also uses such a port.
     """
     ip = ip_of(claimed)
     mine = [(ip_of(address), address.port) for address in own]
     if mine and all(each.version != ip.version for each, _ in mine):
-        return False  # this member cannot send to an IP version for which it has no address
+        return False  # the target is IPv4 and this member has only IPv6 addresses, or vice versa
     if ip.is_multicast or ip.is_unspecified or ip == _BROADCAST or claimed.port == 0:
         return False
     if ip.is_loopback and not all(each.is_loopback for each, _ in mine):

@@ -21,7 +21,8 @@ HEADER_SIZE = 16
 TAG_SIZE = 16
 FRAMES_SIZE_MAX = DATAGRAM_SIZE_MAX - HEADER_SIZE - TAG_SIZE
 RELAYING_SIZE_MAX = 1200
-"""The size limit of any datagram on the socket, in bytes.
+"""The size limit of a datagram that is sent to or from a relay, in bytes.
 
-Only a datagram that wraps a relayed datagram may exceed `DATAGRAM_SIZE_MAX`.
+Such a datagram wraps another complete datagram. All other datagrams are limited to the smaller
+`DATAGRAM_SIZE_MAX`.
 """

@@ -1,8 +1,10 @@
-"""The encoding of frames. A decrypted DATA datagram contains a sequence of them.
+"""Encodes and parses frames, the units that make up the payload of a DATA datagram.
 
-A frame is a type byte followed by little-endian fields. All frames of a datagram are parsed before any of them
-takes effect. Parsing stops at an unknown type, whose length cannot be known, and the rest of the datagram is
-dropped.
+A frame is a type byte followed by little-endian fields. The receiver parses all frames of a datagram before it
+acts on any of them.
+
+If a frame has an unknown type, the receiver cannot tell where that frame ends. It therefore ignores that frame and
+the rest of the datagram.
 """
 
 from __future__ import annotations
@@ -44,10 +46,10 @@ Each bit stands for one chunk, so an ACK can describe up to 4,096 chunks beyond 
 DIGEST_SIZE = 32
 """The size of a snapshot's SHA-256 digest, in bytes."""
 CHUNK_SIZE = 1088
-"""The size of every chunk of a transfer except the last, in bytes.
+"""The size of the chunks into which snapshots and large messages are split, in bytes.
 
-This size leaves room for an OPEN frame in the same datagram. The first chunks of a large message are sent together
-with such a frame.
+The last chunk can be shorter. The size leaves room in the datagram for an OPEN frame, which announces a transfer.
+For a large message, the sender includes that frame with each chunk until the first acknowledgment arrives.
 """
 UNRELIABLE_SIZE_MAX = 1024
 """The largest application payload of an UNRELIABLE frame, in bytes. It is never split across datagrams."""
@@ -78,7 +80,10 @@ class Message(NamedTuple):
 
 
 class Join(NamedTuple):
-    """Carries one encoded message to or from a joiner. MESSAGE frames are reserved for members."""
+    """Carries one encoded message to or from a joiner.
+
+    Joiners need this frame type because only members are allowed to use MESSAGE frames.
+    """
 
     body: bytes
 
@@ -156,17 +161,17 @@ class Direction(IntEnum):
     The `generation` and `term` fields of the frame specify which host the message is meant for.
     """
     FROM_HOST = 2
-    """From the server function, the application code that runs on the host, to a member.
+    """The host's server function (its application code) sent the message to a member.
 
-    The `generation` and `term` fields of the frame specify which host sent the message.
+    The frame's `generation` and `term` fields identify that host.
     """
 
 
 class Unreliable(NamedTuple):
-    """Carries an unreliable application message.
+    """Carries a best-effort application message, which is never retransmitted.
 
-    `generation` (the branch of the cluster's history) and `term` identify the host that the sender currently
-    follows.
+    `generation` and `term` identify the current host, as far as the sender knows. They are the branch of the
+    cluster's history and the Raft term in which that host was elected.
     """
 
     direction: Direction
@@ -176,7 +181,7 @@ class Unreliable(NamedTuple):
 
 
 class Relay(NamedTuple):
-    """Carries a whole datagram to or from a relay."""
+    """Wraps a datagram that two members exchange through a third member, the relay."""
 
     direction: int
     """Which leg of the route this frame is on.
@@ -185,7 +190,10 @@ class Relay(NamedTuple):
     datagram from `member`.
     """
     member: bytes
-    """The `addresses.short_id` of the member at the far end of the route."""
+    """The abbreviated ID (see `addresses.short_id`) of the datagram's final receiver or original sender.
+
+    With `PASS_ON`, this is the final receiver. With `PASSED_ON`, it is the original sender.
+    """
     datagram: bytes
 
 
@@ -299,10 +307,10 @@ def sole_message(data: bytes) -> bytes | None:
 
 
 def parse_untrusted(data: bytes) -> tuple[list[Frame], int | None]:
-    """Parse the frames of a decrypted datagram.
+    """Parse the frames of a decrypted datagram, and return `(frames, unknown_type)`.
 
-    Returns the frames and None. If an unknown frame type is found, parsing stops, and that type is returned in
-    place of None.
+    Parsing stops at the first frame of an unknown type, and `unknown_type` is that frame's type number. If all
+    types are known, `unknown_type` is None.
 
     Raises MalformedBytes if a frame is truncated or has a field that is out of range. The caller must then drop
     the whole datagram.

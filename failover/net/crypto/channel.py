@@ -82,16 +82,19 @@ class Channel:
         self.counter = 0
         """The counter of the next outgoing datagram. It is the nonce, so it must never repeat under one key."""
         self.bytes_sealed = self.bytes_opened = self.datagrams_opened = 0
-        """How much traffic this channel has encrypted (sealed) and decrypted (opened).
+        """The number of bytes encrypted, the number of bytes decrypted, and the number of datagrams decrypted.
 
-        The byte counts include only the plaintext. The `peer.traffic` module adds the size of the headers and
-        tags.
+        The byte counts include only the plaintext. The `peer.traffic` module accounts for headers and
+        authentication tags.
         """
         self.local_index = local_index
         self.initiated = initiated
         """Whether this side started the handshake that created the channel."""
         self.confirmed = confirmed
-        """Whether the peer has proved that it holds the channel's keys. Nothing may be sent before then."""
+        """Whether the peer has proved that it holds the channel's keys.
+
+        The channel must not be used for sending while this is false.
+        """
         self.created = created
         self.retire_at = float("inf")
         """The time at which this channel stops accepting datagrams.
@@ -100,7 +103,7 @@ class Channel:
         """
         self.peer_incarnation = peer_incarnation
         self.generation = generation
-        """The peer's generation (its branch of the cluster's history) at the time of the handshake."""
+        """The ID of the branch of the cluster's history that the peer was on during the handshake."""
         self.address = address
         """The source address of the peer's handshake datagram."""
         self.claims = claims
@@ -112,8 +115,8 @@ class Channel:
     def seal(self, frames: bytes) -> bytes:
         """Encrypt `frames` into a DATA datagram.
 
-        `frames` must be at most `FRAMES_SIZE_MAX` bytes long. The limit is 48 bytes higher for a RELAY frame,
-        which wraps another datagram.
+        `frames` must be at most `FRAMES_SIZE_MAX` bytes long. A RELAY frame is allowed to be 48 bytes longer,
+        because it contains another complete datagram.
         """
         counter = self.counter
         assert self.confirmed and counter < COUNTER_MAX and len(frames) <= RELAYING_SIZE_MAX - 32
@@ -124,9 +127,12 @@ class Channel:
         return header + self._seal(_NONCE_START + packed, frames, header)
 
     def open_untrusted(self, datagram: bytes) -> bytes:
-        """Decrypt a DATA datagram and return its frames. The caller has checked its type, size and receiver index.
+        """Decrypt a DATA datagram and return its frames.
 
-        Raises MalformedBytes, leaving the channel unchanged, if the datagram is forged, replayed or too old.
+        The caller must already have checked the datagram's type and size, and that it is addressed to this
+        channel.
+
+        Raises MalformedBytes if the datagram is forged, replayed or too old. The channel is then unchanged.
         """
         packed = datagram[8:16]
         counter = int.from_bytes(packed, "little")

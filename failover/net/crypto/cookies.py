@@ -55,10 +55,14 @@ _SIGMA = Struct("<4I").unpack(b"expand 32-byte k")
 def hchacha20(key: bytes, nonce: bytes) -> bytes:
     """Derive a 32-byte subkey from a 32-byte key and a 16-byte nonce (XChaCha draft, section 2.2).
 
-    This function computes HChaCha20 from ordinary ChaCha20. Both run the same 20 rounds on the same initial state.
-    HChaCha20 then outputs words 0 to 3 and 12 to 15 of the result. ChaCha20 instead adds the initial state to the
-    result, and outputs all words. The initial values of the eight words are known: they are the constants and the
-    nonce. Subtracting those values from the ChaCha20 keystream therefore gives the output of HChaCha20.
+    This function computes HChaCha20 by means of ordinary ChaCha20. Both algorithms run the same 20 rounds on the
+    same initial state of 16 words. They differ only in their output:
+
+    - HChaCha20 outputs words 0 to 3 and 12 to 15 of the final state.
+    - ChaCha20 outputs the sum of the final state and the initial state.
+
+    Subtracting the initial state from the ChaCha20 output therefore recovers the final state. In the initial
+    state, words 0 to 3 are the ChaCha20 constants, and words 12 to 15 are the nonce.
     """
     stream = Cipher(algorithms.ChaCha20(key, nonce), mode=None).encryptor().update(bytes(64))
     words = _WORDS.unpack(stream)
@@ -86,9 +90,10 @@ def cookie_key(responder_static: bytes, entry_key: bytes) -> bytes:
 class CookieSealer:
     """Encrypts cookies with XChaCha20-Poly1305.
 
-    Each nonce is a random 16-byte prefix followed by an 8-byte counter, so no nonce repeats. By far the most
-    expensive step is deriving a subkey from the prefix (HChaCha20). The prefix stays the same so that this step
-    runs only once, and not for every datagram of a flood.
+    Each nonce is a random 16-byte prefix followed by an 8-byte counter, so no nonce repeats.
+
+    Most of the cipher's cost lies in deriving a subkey from the nonce's prefix (HChaCha20). This class keeps the
+    prefix fixed and derives the subkey only once. Replying to a flood of handshakes is therefore cheap.
     """
 
     __slots__ = ("_cipher", "_counter", "_nonce_start")
@@ -101,7 +106,8 @@ class CookieSealer:
     def datagram(self, *, receiver_index: int, cookie: bytes, mac1: bytes) -> bytes:
         """Build the COOKIE datagram to send in reply to a handshake initiation.
 
-        `receiver_index` is the initiation's sender index, and `mac1` is the initiation's first MAC.
+        Both `receiver_index` and `mac1` are copied from the initiation. `receiver_index` is the ID that the
+        initiator chose for the handshake, and `mac1` is the first of the initiation's two MACs.
         """
         nonce_end = self._counter.to_bytes(8, "little")
         self._counter += 1
@@ -110,10 +116,12 @@ class CookieSealer:
 
 
 def open_cookie_untrusted(key: bytes, datagram: bytes, mac1: bytes) -> bytes:
-    """Decrypt a COOKIE datagram and return the cookie. The caller has checked its type and size.
+    """Decrypt a COOKIE datagram and return the cookie.
 
-    `mac1` is the first MAC of the handshake initiation that the datagram replies to. Raises MalformedBytes if
-    authentication fails.
+    The caller must already have checked the datagram's type and size. A COOKIE is a reply to a handshake
+    initiation, and `mac1` is the first of that initiation's two MACs.
+
+    Raises MalformedBytes if authentication fails.
     """
     cipher, short_nonce = xchacha20poly1305(key, datagram[8:32])
     try:
@@ -156,9 +164,10 @@ class CookieMaker:
 
 
 def mac2(cookie: bytes, digest: bytes, mac1: bytes) -> bytes:
-    """Compute mac2, the 16-byte MAC that proves that the sender of a handshake datagram has the cookie.
+    """Compute mac2, the second 16-byte MAC of a handshake datagram.
 
-    `digest` is the hash of the bytes that precede the datagram's first MAC, `mac1`.
+    A valid mac2 proves that the sender has received the cookie. `mac1` is the datagram's first MAC, and `digest`
+    is the hash of everything that precedes `mac1`.
     """
     return blake2s(digest + mac1, key=cookie, digest_size=16).digest()
 

@@ -1,14 +1,21 @@
 """Detects that a member is running from a copy or an old backup of its storage.
 
-Each run of a member's process is called an *incarnation*. It has a number, which increases with every run, and a
-*seal*. The seal is a random nonce plus a MAC that is computed with the member's private key. The number alone is
-not unique, because a restored backup can reuse a number if the system clock has not advanced. The nonce tells two
-such runs apart.
+Each run of a member's process is called an *incarnation*. A run is identified by two values:
 
-Each member stores the newest incarnation that it has seen of every peer. If a peer later turns out to have no
-record of that incarnation, the member sends the number and the seal back to the peer. The peer verifies the seal
-with its own private key. A valid seal proves that the peer has also run from another copy of its storage. No other
-member can forge a seal, so a malicious member cannot cause a false alarm.
+- A number, which increases with every run. It is based on the stored number and on the system clock. A restored
+  backup can therefore repeat a number if the clock has not advanced.
+- A *seal*, which is a random nonce plus a MAC made with the member's private key. The nonce distinguishes two runs
+  that have the same number.
+
+Suppose that member A has completed a handshake with member B, and is later restored from an older backup:
+
+1. B has stored the number and the seal of A's latest run.
+2. In the next handshake, B notices that A's storage has no record of that run. B sends the number and the seal
+   back to A.
+3. A verifies the seal with its own private key. A valid seal proves that A has run from another copy of its
+   storage.
+
+Only A can create its seals, so a malicious B cannot cause a false alarm.
 """
 
 from __future__ import annotations
@@ -23,17 +30,18 @@ from failover.ids import MemberId, immutable
 NONCE_SIZE, MAC_SIZE = 8, 16
 SEAL_SIZE = NONCE_SIZE + MAC_SIZE
 KNOWN_PEERS_MAX = 256
-"""The maximum number of peers for which `CopyDetector` remembers the latest process run.
+"""The maximum number of peers that `CopyDetector` keeps track of.
 
-When the limit is exceeded, the least recently updated entry is evicted.
+When the limit is exceeded, the detector forgets the peer whose entry was updated least recently.
 """
 
 
 @immutable
 class SealedIncarnation:
-    """Identifies one run of a member's process, and proves to that member that the run took place.
+    """Identifies one run of a member's process, from start to exit.
 
-    The proof, `seal`, is a random nonce plus a MAC that only that member can compute.
+    `seal` is a random nonce plus a MAC that only the member itself can compute. If a peer later sends the value
+    back, the member can use the MAC to verify that the run really took place.
     """
 
     incarnation: int
@@ -45,10 +53,10 @@ NO_INCARNATION = SealedIncarnation(0, bytes(SEAL_SIZE))
 
 
 def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> SealedIncarnation:
-    """Return the run number `incarnation` together with a proof that this member issued it.
+    """Create the `SealedIncarnation` that identifies one run of this member's process.
 
-    The proof is `nonce` followed by a MAC of the number and the nonce. Only the owner of `private_key` can compute
-    the MAC.
+    `incarnation` is the number of the run. The seal consists of `nonce`, followed by a MAC of the number and the
+    nonce. The MAC is made with `private_key`, so no other member can forge it.
     """
     packed = incarnation.to_bytes(8, "little") + nonce
     mac = blake2s(packed, key=private_key, person=b"fo run 1", digest_size=MAC_SIZE).digest()
@@ -58,15 +66,15 @@ def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> Seal
 class CopyDetector:
     """Detects that a member's storage is a copy or a restored backup.
 
-    Each run of a member's process is called an incarnation. The detector holds this member's current incarnation
-    and the newest known incarnation of each peer.
+    The detector keeps track of runs. A run, also called an incarnation, lasts from the start of a member's process
+    to its exit.
 
     Args:
         private_key: This member's private key.
-        own: This member's current incarnation.
-        previous: The number of this member's previous incarnation according to its storage, or 0 for none.
-        met: The newest known incarnation of each peer, as saved before this member last stopped.
-        counters: The counters of dropped datagrams, by reason.
+        own: Identifies this member's current run.
+        previous: The number of this member's previous run according to its storage, or 0 if there was none.
+        met: The latest known run of each peer, as loaded from this member's storage.
+        counters: Counts the dropped datagrams, by reason.
     """
 
     def __init__(
@@ -79,21 +87,25 @@ class CopyDetector:
     ) -> None:
         self.own = own
         self.met = dict(met)
-        """For each peer, the latest run of its process that has completed a handshake with this member.
+        """Identifies the process that each peer was running at its latest handshake with this member.
 
-        This table is saved to storage. A peer that runs from a copy is therefore detected even after this member
-        restarts.
+        This table is saved to storage. This member can therefore detect that a peer uses copied storage, even if
+        this member has restarted in the meantime.
         """
         self.later: SealedIncarnation | None = None
-        """A run of this member's process that a peer has seen but that the local storage has no record of.
+        """Proof that this member's storage is a copy or a backup, or None (the normal case).
 
-        The value is normally None. Any other value proves that the local storage is a copy or a backup. This
-        process must then stop, because peers that have seen the other run refuse its connections.
+        The proof comes from a peer. It identifies a run of this member's process that the local storage has no
+        record of. Once the proof has arrived, this process must stop. Any peer that has seen the other run would
+        refuse to connect to this process.
         """
         self.on_met: Callable[[], None] = lambda: None
-        """Called whenever the `met` table changes, so that the table can be saved to storage."""
+        """Called when a peer is first seen or has restarted, so that the updated `met` table can be saved."""
         self.on_later: Callable[[], None] = lambda: None
-        """Called when a peer has proved that this member's storage is a copy or a backup (see `later`)."""
+        """Called when a peer has proved that this member's storage is a copy or a backup.
+
+        The proof is stored in the attribute `later`.
+        """
         self._private_key = private_key
         self._previous = previous
         self._counters = counters
@@ -117,12 +129,14 @@ class CopyDetector:
     def on_own_incarnation_reported(self, sealed: SealedIncarnation) -> None:
         """Handle a peer's claim that this member's storage is a copy.
 
-        As evidence, the peer sends `sealed`, a run of this member's process that it has seen. The peer is not
-        trusted, so the evidence must pass two checks.
+        The peer claims to have seen another run of this member's process, which the argument `sealed` identifies.
+        The peer is not trusted, so the claim must pass two checks:
 
-        First, its MAC must be valid under this member's own key. Second, the run must be unknown to the local
-        storage. The storage accounts for the current run, and for all numbers up to that of the previous run. Any
-        other run must have started from another copy of the storage.
+        1. The MAC in `sealed` must have been made with this member's private key.
+        2. The run must be unknown to the local storage. That is, it must be newer than the previous run that the
+           storage recorded, and it must not be the current run.
+
+        A run that passes both checks must have used another copy of the storage.
         """
         is_foreign = sealed.incarnation > self._previous and sealed != self.own
         proof = seal_incarnation(self._private_key, sealed.incarnation, sealed.seal[:NONCE_SIZE])

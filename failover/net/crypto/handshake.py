@@ -1,8 +1,8 @@
 """The handshake, and the encoding of its datagrams.
 
-docs/reference/wire-format.md has the byte layouts. The design follows WireGuard. A member's ID is its static
-X25519 public key, so the initiator knows the responder's key in advance. The Noise IKpsk2 key exchange (`noise`)
-therefore takes one round trip:
+The design follows WireGuard, and uses the Noise IKpsk2 key exchange (see noise.py). A member's ID is its static
+X25519 public key, so the initiator knows the responder's key in advance. The key exchange therefore takes one
+round trip:
 
     initiator                            responder
         | --- INITIATION --------------------> |   checks mac1
@@ -11,28 +11,31 @@ therefore takes one round trip:
         | <-- RESPONSE ----------------------- |   the channel is provisional
         | --- DATA (a PING) -----------------> |   the channel is confirmed
 
-Each step guards against a different threat:
+An INITIATION ends with two MACs, `mac1` and `mac2`. The handshake has five defenses:
 
-1. `mac1` filters out outsiders. Its key is derived from the receiver's static key and from the *entry key*, a
-   secret that only members and ticket holders know. A datagram with an invalid `mac1` gets no reply. Rejecting it
-   is cheap, because its body is hashed only once, even if several versions of the entry key are tried.
-2. `mac2` proves that the source address is not spoofed. Its key is a cookie that the responder sent to that
-   address (`cookies`). Without a cookie, `mac2` is all zeros. A responder under load requires a valid `mac2` and
-   applies rate limits (`handshake_limits`) before it starts a key exchange.
+1. `mac1` filters out outsiders. Computing it requires the receiver's static public key and the *entry key*. The
+   entry key is a secret that only members and ticket holders know. A datagram with an invalid `mac1` gets no
+   reply. The check is cheap, because the receiver hashes the datagram only once, even if it tries several versions
+   of the entry key.
+2. `mac2` proves that the source address is not spoofed. Computing it requires a cookie, which the responder sends
+   to that address (see cookies.py). An initiator that has no cookie sets `mac2` to all zeros. Before starting a
+   key exchange, a responder under load requires a valid `mac2` and applies rate limits (see handshake_limits.py).
 3. Noise authenticates both static keys and mixes in a pre-shared key (PSK). Members use the cluster's PSK, and a
    joiner uses its invite's secret. The Noise prologue binds the handshake to the cluster ID.
-4. The payload contains two counters: the incarnation counts process starts, and the attempt counts initiations.
-   They let the responder reject replays without a clock (`handshake_replay`). The incarnation also reveals a
-   storage file that was copied or rolled back (`copy_detection`).
-5. The PSK is mixed in only at the RESPONSE, so an INITIATION does not prove that its sender knows the PSK. The
-   first valid DATA datagram is that proof. Until it arrives, the responder sends nothing on the new channel and
-   does not trust the payload.
+4. The payload contains two counters. The *incarnation* increases each time the sender's process starts, and the
+   *attempt* increases with each INITIATION. The responder uses them to reject replays without a clock (see
+   handshake_replay.py). The incarnation also reveals a storage file that was copied or rolled back (see
+   copy_detection.py).
+5. The new channel is provisional until the first valid DATA datagram arrives. While it is provisional, the
+   responder sends nothing on it and does not trust the INITIATION's payload. The reason is that Noise first uses
+   the PSK in the RESPONSE. Only the DATA datagram proves that the initiator knows the PSK.
 
 INITIATION and RESPONSE are both padded to 1,152 bytes, so a completed handshake proves that the path carries
 full-size datagrams. No reply is larger than its request, so the handshake cannot be used for amplification
 attacks.
 
-The state machines of the two sides are in `peer.initiator` (retries and backoff) and `peer.responder` (checks).
+`peer.initiator` implements the initiator's retries and backoff, and `peer.responder` implements the responder's
+checks. The byte layouts are in docs/reference/wire-format.md.
 """
 
 from __future__ import annotations
@@ -73,10 +76,11 @@ class InitiationPayload:
     The initiator saves the number to its storage before it sends any datagram.
     """
     previous_incarnation: int
-    """The value of `incarnation` in the initiator's previous run, according to the initiator's storage.
+    """The value that `incarnation` had when the initiator last ran, as recorded in its storage.
 
-    If the responder has seen a number between this one and `incarnation`, that storage has missed a run. It must
-    then be a copy or a restored backup.
+    The responder uses this field to detect copied storage. Suppose that it has seen the initiator use a number
+    between `previous_incarnation` and `incarnation`. The initiator's storage has no record of that number, so the
+    storage must be a copy or a restored backup.
     """
     attempt: int
     """A counter that increases with every INITIATION that this process sends, so that replays can be rejected."""
@@ -97,10 +101,11 @@ class InitiationPayload:
     addresses: tuple[Address, ...] = ()
     """Candidate addresses at which the initiator claims to be reachable. They are unverified."""
     seal: bytes = NO_INCARNATION.seal
-    """A nonce and a MAC that prove that the initiator issued the number `incarnation`.
+    """A random nonce, plus a MAC that the initiator computes over the nonce and `incarnation`.
 
-    The responder cannot verify this value. It only stores the value, and sends it back as evidence if the
-    initiator later runs from a copy of its storage. See `copy_detection`.
+    Only the initiator can verify the MAC, so the responder just stores the value. If the initiator is later
+    started from an old copy of its storage, the responder sends the value back. This proves to the initiator that
+    its storage is out of date. See copy_detection.py.
     """
     generation: Generation = NO_GENERATION
     """The ID of the branch of the cluster's history that the initiator is on.
@@ -150,7 +155,7 @@ class InitiationPayload:
 
     @property
     def run(self) -> SealedIncarnation:
-        """The `incarnation` and `seal` fields as one value, which identifies this run of the initiator."""
+        """A value that identifies the initiator's current process, and changes with every restart."""
         return SealedIncarnation(self.incarnation, self.seal)
 
 
@@ -160,10 +165,11 @@ class ResponsePayload:
 
     incarnation: int
     previous_incarnation: int
-    """The value of `incarnation` in the responder's previous run, according to the responder's storage.
+    """The value that `incarnation` had when the responder last ran, as recorded in its storage.
 
-    If the initiator has seen a number between this one and `incarnation`, that storage has missed a run. It must
-    then be a copy or a restored backup.
+    The initiator uses this field to detect copied storage. Suppose that it has seen the responder use a number
+    between `previous_incarnation` and `incarnation`. The responder's storage has no record of that number, so the
+    storage must be a copy or a restored backup.
     """
     version: int
     """The protocol version that the responder chose from the range that the initiator supports."""
@@ -173,16 +179,19 @@ class ResponsePayload:
     This tells an initiator behind a NAT its public address.
     """
     seal: bytes = NO_INCARNATION.seal
-    """A nonce and a MAC that prove that the responder issued the number `incarnation`.
+    """A random nonce, plus a MAC that the responder computes over the nonce and `incarnation`.
 
-    The initiator cannot verify this value. It only stores the value, and sends it back as evidence if the
-    responder later runs from a copy of its storage. See `copy_detection`.
+    Only the responder can verify the MAC, so the initiator just stores the value. If the responder is later
+    started from an old copy of its storage, the initiator sends the value back. This proves to the responder that
+    its storage is out of date. See copy_detection.py.
     """
     met: SealedIncarnation = NO_INCARNATION
-    """Evidence that the initiator's storage is a copy or a backup, or `NO_INCARNATION` if there is none.
+    """Evidence that the initiator's storage is a copy or a backup. Normally empty (`NO_INCARNATION`).
 
-    The evidence is a run of the initiator's process that the responder has seen, and that the initiator's storage
-    has no record of. A RESPONSE that carries such evidence rejects the handshake, and no channel is created.
+    The evidence identifies another process that has connected to the responder with the initiator's identity. The
+    initiator's storage has no record of that process, so the process must have used another copy of the storage.
+
+    If this field is set, the responder has rejected the handshake, and no channel is created.
     """
 
     generation: Generation = NO_GENERATION
@@ -216,7 +225,7 @@ class ResponsePayload:
 
     @property
     def run(self) -> SealedIncarnation:
-        """The `incarnation` and `seal` fields as one value, which identifies this run of the responder."""
+        """A value that identifies the responder's current process, and changes with every restart."""
         return SealedIncarnation(self.incarnation, self.seal)
 
 
@@ -237,14 +246,19 @@ def mac1_key(receiver_static: bytes, entry_key: bytes) -> bytes:
 def body_digest(datagram: bytes) -> bytes:
     """Hash the part of a handshake datagram that precedes its two MACs, mac1 and mac2.
 
-    Both MACs are computed over this short digest rather than over the datagram. A receiver may have to try four
-    different MAC keys, but still hashes the full datagram only once.
+    Both MACs are computed over this short digest rather than over the datagram. This saves work for the receiver,
+    which may have to check mac1 against four versions of the cluster's secrets. The receiver still hashes the full
+    datagram only once.
     """
     return blake2s(datagram[:MAC1_OFFSET]).digest()
 
 
 def mac1(key: bytes, digest: bytes) -> bytes:
-    """Compute mac1, the 16-byte MAC that filters out handshakes from outsiders, from a `body_digest`."""
+    """Compute mac1, the first 16-byte MAC of a handshake datagram.
+
+    `digest` is the result of `body_digest`. Outsiders do not know `key`, so mac1 lets the receiver discard their
+    datagrams cheaply.
+    """
     return blake2s(digest, key=key, digest_size=16).digest()
 
 
@@ -269,7 +283,8 @@ def initiation(*, sender_index: int, noise_message: bytes, key: bytes) -> bytes:
 def response(*, sender_index: int, receiver_index: int, noise_message: bytes, key: bytes) -> bytes:
     """Build a RESPONSE datagram.
 
-    `key` is the result of `mac1_key` for the initiator, using the same `entry_key` as the INITIATION did.
+    `key` is the key for the datagram's first MAC. Derive it by calling `mac1_key` with the initiator's public key,
+    and with the version of the cluster's secret that the INITIATION used.
     """
     indices = sender_index.to_bytes(4, "little") + receiver_index.to_bytes(4, "little")
     body = bytes([TYPE_RESPONSE, VERSION, 0, 0]) + indices + noise_message

@@ -1,8 +1,8 @@
 """Detects floods of handshake initiations, and limits their rate per source and in total.
 
-During a flood, the responder first requires a cookie, which proves that the source address is not spoofed.
-Initiations without a valid cookie then do not count toward the limits. An attacker therefore cannot use up a
-member's allowance by spoofing that member's address.
+During a flood, the responder requires a cookie, which proves that the source address is not spoofed. It checks the
+cookie before it applies the rate limits, so spoofed initiations do not count toward the limits. An attacker
+therefore cannot lock a member out by sending initiations from that member's address.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ LOAD_PER_S = 20
 Initiations whose first MAC (mac1) is invalid are not counted.
 """
 RATE_ALL, BURST_ALL = 100.0, 200.0
-"""The sustained rate per second, and the burst size, for handshake initiations from all sources.
+"""The rate limit for handshake initiations from all sources combined: rate per second, and burst size.
 
 Each accepted initiation costs a key exchange, which takes about 200 microseconds.
 """
 RATE_SOURCE, BURST_SOURCE = 20.0, 60.0
-"""The sustained rate per second, and the burst size, for handshake initiations from one source.
+"""The rate limit for handshake initiations from one source: rate per second, and burst size.
 
-The rate must be at least `LOAD_PER_S`, because the responder checks for spoofed addresses only above `LOAD_PER_S`.
-With a lower rate, an attacker could use up a member's allowance with spoofed initiations and never trigger that
-check.
+`RATE_SOURCE` must be at least `LOAD_PER_S`, the rate above which the responder starts to reject spoofed addresses.
+Otherwise, an attacker could spoof a member's address at a rate between the two values. The spoofing would go
+undetected, but it would exhaust that member's rate limit.
 """
 SOURCES_MAX = 256
 
@@ -67,10 +67,12 @@ class HandshakeLimits:
         self._sources: dict[bytes, TokenBucket] = {}
 
     def allow(self, source: AnyAddress, now: float, *, is_exempt: Callable[[], bool]) -> str | None:
-        """Apply the rate limits to an initiation from `source`.
+        """Apply the rate limits to a handshake initiation from `source`.
 
-        Returns None if the initiation is allowed, or else the reason for dropping it. If `is_exempt` returns True,
-        the initiation may exceed the limit for all sources together. The per-source limit always applies.
+        Returns None if the initiation is allowed, or else the reason for dropping it.
+
+        There are two limits: one per source, and one shared by all sources. If `is_exempt` returns True, the
+        shared limit is waived. The per-source limit always applies.
         """
         key = network_of(source)
         bucket = self._sources.pop(key, None) or TokenBucket(RATE_SOURCE, BURST_SOURCE, now)

@@ -1,13 +1,13 @@
 """Replay protection for handshake initiations, based on counters rather than on a clock.
 
 Each initiation carries two numbers. The *incarnation* increases whenever the peer's process starts, and the
-*attempt* increases with each initiation. The filter records the highest numbers from each peer, and rejects
-initiations with lower ones.
+*attempt* increases with each initiation. `HandshakeReplayFilter` records the highest numbers from each peer, and
+rejects initiations with lower numbers.
 
-The filter records the numbers only once the peer has proved that they are genuine. That proof is a RESPONSE, or
-DATA on the new channel. An initiation is not proof, because an attacker that has stolen this member's static key
-can forge initiations from any peer (key compromise impersonation). If a forged, very high number were recorded,
-the real peer would be locked out.
+An initiation alone does not prove that its numbers are genuine. An attacker that has stolen this member's static
+key can forge initiations from any peer (key compromise impersonation). If the filter recorded a very high number
+from a forged initiation, it would lock out the real peer. The filter therefore records the numbers only after the
+peer has completed the handshake, by sending a RESPONSE or a DATA datagram.
 """
 
 from __future__ import annotations
@@ -17,9 +17,10 @@ from collections import deque
 from failover.net.crypto.copy_detection import NO_INCARNATION, SealedIncarnation
 
 ACCEPTED_MAX = 8
-"""How many recently answered handshake initiations are remembered, in order to reject their replays.
+"""How many recently answered handshake initiations are remembered, so that replays can be rejected.
 
-The number is large enough for all the retries that a peer can send within a few slow round trips.
+On a slow link, a peer may send several initiations before its handshake completes. This number is large enough to
+cover all of those retries.
 """
 
 
@@ -30,11 +31,14 @@ class HandshakeReplayFilter:
 
     def __init__(self, run: SealedIncarnation = NO_INCARNATION) -> None:
         self.run = run
-        """The latest run of the peer's process that has completed a handshake with this member."""
+        """Identifies the newest process of the peer that has completed a handshake with this member."""
         self.attempt = 0
-        """The highest attempt number among the completed handshakes of the peer's current process."""
+        """The highest attempt number with which the peer's current process has completed a handshake.
+
+        A process numbers its handshake initiations in increasing order.
+        """
         self._before = (0, 0)
-        """The run number (incarnation) of the peer's previous process, and its highest known attempt number."""
+        """The highest `(incarnation, attempt)` counters seen from the peer's previous process."""
         self._accepted: deque[tuple[int, int]] = deque(maxlen=ACCEPTED_MAX)
 
     @property
@@ -45,23 +49,29 @@ class HandshakeReplayFilter:
     def is_rolled_back(self, sealed: SealedIncarnation, previous: int) -> bool:
         """Return whether the peer's storage was rolled back or copied.
 
-        In a handshake, the peer reports its current run (`sealed`) and the number of its previous run
-        (`previous`). If this member has seen a run between those two, the peer's storage has no record of that run
-        and must be a copy. The same is true if this member has seen a different run with the current number.
+        The peer numbers the runs of its process in increasing order. In a handshake, it reports its current run
+        (`sealed`) and the number of its previous run (`previous`). Its storage must be a copy in either of these
+        cases:
 
-        A replayed datagram cannot cause a false alarm, because it carries an old run number.
+        - This member has seen a run whose number lies between the previous number and the current number. The
+          peer's storage has no record of that run.
+        - This member has seen a different run that also had the current number.
+
+        A replayed handshake cannot cause a false alarm, because it describes either the latest known run or an
+        older one.
         """
         if sealed.incarnation == self.incarnation:
             return sealed.seal != self.run.seal
         return sealed.incarnation > self.incarnation > previous
 
     def check(self, incarnation: int, attempt: int, *, is_at_its_address: bool) -> str | None:
-        """Return None if the initiation may be accepted, or else the reason for dropping it.
+        """Check whether a handshake initiation is a replay. Return the reason for dropping it, or None.
 
-        An initiation that is no newer than the last completed handshake could be a replay, so it is normally
-        dropped. The exception is when `is_at_its_address` is true. This means that the initiation has a valid
-        cookie MAC (mac2), so it was sent recently and its source address is real. Answering such an initiation is
-        harmless.
+        An initiation is normally dropped unless it is newer than the last completed handshake.
+
+        `is_at_its_address` relaxes this rule for initiations from the peer's current process. The flag means that
+        the initiation has a valid cookie MAC (mac2). Such an initiation was sent recently and from a real address,
+        so answering it is harmless.
         """
         if incarnation < self.incarnation:
             return "stale incarnation"
@@ -73,9 +83,10 @@ class HandshakeReplayFilter:
         return None
 
     def needs_copy_warning(self, sealed: SealedIncarnation, previous: int, attempt: int) -> bool:
-        """Return whether the reply to a handshake initiation must warn the peer that its storage is a copy.
+        """Return whether a handshake initiation reveals that the peer runs from a copy of its storage.
 
-        Each initiation gets at most one such warning.
+        If so, the reply must warn the peer. For an initiation that was already answered, the result is False, so a
+        replay does not trigger a second warning.
         """
         if (sealed.incarnation, attempt) in self._accepted:
             return False
@@ -84,10 +95,12 @@ class HandshakeReplayFilter:
     def _is_predecessor_alive(self, incarnation: int, attempt: int) -> bool:
         """Return whether an initiation shows that the peer's previous process is still running.
 
-        If so, two processes are using the same identity, and the older one is warned that its storage is a copy.
+        If so, two processes are using the same identity. The caller then warns the older process that its storage
+        is a copy.
 
-        A delayed or replayed initiation from a process that has exited can also make this method return True, but
-        only once. That is harmless, because only the process that sent the initiation could decrypt the warning.
+        A false positive is possible if the older process has exited, and one of its initiations is delayed or
+        replayed. This happens at most once per initiation. It is harmless, because only the exited process could
+        decrypt the warning.
         """
         if incarnation == 0 or incarnation != self._before[0] or attempt <= self._before[1]:
             return False
@@ -99,7 +112,10 @@ class HandshakeReplayFilter:
         self._accepted.append((incarnation, attempt))
 
     def record_authenticated(self, sealed: SealedIncarnation, attempt: int = 0) -> None:
-        """Record the peer's run (`sealed`) and attempt number after a handshake has proved them genuine."""
+        """Record the peer's counters from a completed handshake, so that older initiations are rejected.
+
+        `sealed` identifies the peer's current process, and `attempt` is the number of that process's initiation.
+        """
         if sealed.incarnation > self.incarnation:
             self._before = (self.incarnation, self.attempt)
             self.run, self.attempt = sealed, attempt

@@ -1,13 +1,17 @@
-"""Noise_IKpsk2_25519_ChaChaPoly_BLAKE2s, the key exchange of WireGuard, as defined by the Noise specification.
+"""Noise_IKpsk2_25519_ChaChaPoly_BLAKE2s, the key exchange that WireGuard uses.
+
+In the notation of the Noise specification, the handshake pattern is:
 
     <- s
     ...
     -> e, es, s, ss          (the initiation)
     <- e, ee, se, psk        (the response)
 
-The caller supplies the prologue, the payloads and the ephemeral keys, so this module is deterministic. A failed
-read leaves the handshake state unchanged, so the genuine response is still accepted after a forged one. Otherwise,
-a single spoofed datagram could abort a handshake (CVE-2021-4239).
+The caller supplies the prologue, the payloads and the ephemeral keys, so this module is deterministic.
+
+An invalid message leaves the handshake state unchanged. If a forged response arrives first, the genuine response
+is therefore still accepted. Without this property, a single spoofed datagram could abort a handshake
+(CVE-2021-4239).
 """
 
 from __future__ import annotations
@@ -77,13 +81,15 @@ class Symmetric:
     key: bytes = b""
     """The current cipher key.
 
-    Each key encrypts only one message before `mix_key` replaces it. It is therefore safe to always use the nonce
-    0.
+    A fixed nonce of 0 is safe, because `mix_key` replaces the key before a second message is encrypted.
     """
 
     @classmethod
     def start(cls, prologue: bytes, responder_static: bytes) -> Symmetric:
-        """Return the initial state, which covers the protocol name, the prologue and the pre-message `<- s`."""
+        """Return the state at the start of a handshake.
+
+        Its hash covers the protocol name, the prologue and the responder's static public key.
+        """
         name = PROTOCOL_NAME if len(PROTOCOL_NAME) <= 32 else blake2s(PROTOCOL_NAME).digest()
         name = name.ljust(32, b"\0")
         return cls(name, name).mix_hash(prologue).mix_hash(responder_static)
@@ -98,9 +104,10 @@ class Symmetric:
         return Symmetric(chaining_key, self.hash, key)
 
     def mix_ephemeral(self, public: bytes) -> Symmetric:
-        """Process the Noise `e` token by mixing an ephemeral public key into both the hash and the key.
+        """Mix an ephemeral public key into both the handshake hash and the chaining key (the Noise `e` token).
 
-        Section 9.2 of the Noise specification requires both in handshakes that use a pre-shared key.
+        Ordinary Noise handshakes update only the hash. Handshakes with a pre-shared key must update the chaining
+        key as well (section 9.2 of the specification).
         """
         return self.mix_hash(public).mix_key(public)
 

@@ -10,8 +10,10 @@ _WORDS = 33
 WINDOW = (_WORDS - 1) * _WORD_BITS
 """The size of the replay window, in datagrams.
 
-A datagram is rejected as too old if its counter is at least this far below the highest counter received. The ring
-buffer has one spare word, so that a whole word can be cleared as the window advances.
+A datagram is rejected as too old if its counter is `WINDOW` or more below the highest counter received.
+
+The bitmap of received counters is one 64-bit word longer than the window. As the window advances, a whole word can
+therefore be cleared without erasing any counter that is still in the window.
 """
 COUNTER_LIMIT = 2**64 - 2**13
 """Datagrams whose counter is this value or higher are rejected.
@@ -43,9 +45,10 @@ class ReplayWindow:
         return not self._words[(counter >> 6) % _WORDS] >> (counter & 63) & 1
 
     def delivery_counts(self) -> tuple[int, int]:
-        """Return how many recent datagrams arrived, and how many were sent according to their counters.
+        """Return how many of the peer's recent datagrams arrived, and how many the peer sent.
 
-        The counts cover the newer half of the replay window, and are used to estimate packet loss.
+        The number sent is inferred from the datagrams' counters. Both numbers cover about the last 1,000
+        datagrams, and are used to estimate packet loss.
         """
         if not self._words[(self._highest >> 6) % _WORDS]:
             return 0, 0  # no counter has been marked yet

@@ -1,7 +1,9 @@
-"""Writes one member's packet capture and key log in a background thread, so that the main loop never blocks.
+"""Writes one member's packet capture and key log.
 
-Both files expose what the encryption protects. They are therefore off by default and readable only by their owner,
-and a prominent warning is logged when they are enabled.
+The files are written in a background thread, so that the main loop never blocks.
+
+Either file can reveal the content of the encrypted traffic. Both are therefore off by default, and enabling them
+logs a prominent warning. Only the owner of the files can read them.
 """
 
 from __future__ import annotations
@@ -29,7 +31,10 @@ WAITING_MAX = 8192
 Any more are left out of the capture.
 """
 CLOSE_S = 5.0
-"""How long `close` waits for the writer thread. If the disk stalls for longer, the end of the capture is lost."""
+"""How many seconds `close` waits for the writer thread.
+
+If the thread has not finished by then, for example because the disk has stalled, the end of the capture is lost.
+"""
 NAMES_MAX = 1000
 _NO_LINKS = getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_CLOEXEC", 0) | getattr(os, "O_BINARY", 0)
 
@@ -38,13 +43,13 @@ _Item = tuple[float, bytes, Address, Address] | tuple[int, bytes] | None
 
 
 class CaptureWriter:
-    """Queues datagrams and channel keys, and writes them to the capture file and the key log in its own thread.
+    """Writes datagrams to a capture file and encryption keys to a key log, using a background thread.
 
     Args:
         capture: The path of the capture file, or "" for none. If the file exists, a number is added to the name.
         capture_size_max: The size limit of the capture file, in bytes.
         key_log: The path of the file to append keys to, or "" for none.
-        unix_time: Returns the current Unix time.
+        unix_time: A function that returns the current Unix time.
 
     Raises:
         BadSettings: If a file cannot be created.
@@ -138,7 +143,7 @@ class CaptureWriter:
 def _open_key_log(path: Path) -> int:
     try:
         found = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | _NO_LINKS, 0o600)
-        if hasattr(os, "fchmod"):  # if the file already existed, other users might be able to read it
+        if hasattr(os, "fchmod"):  # an existing file keeps its old permissions, so restrict them too
             os.fchmod(found, 0o600)
     except OSError as error:
         raise BadSettings(f"cannot write the key log {path}: {error.strerror}") from None

@@ -62,7 +62,10 @@ def _intervals(episodes: Episodes, rng: SeededRandom, now: float) -> Iterator[tu
 
 
 class _Timeline:
-    """Tracks when a link is stalled or congested, by merging several recurring `Episodes` schedules."""
+    """Tracks when a link is stalled or congested.
+
+    Each `Episodes` object describes one recurring disturbance. This class merges several into a single timeline.
+    """
 
     def __init__(self, series: tuple[Episodes, ...], seed: str, now: float) -> None:
         rng = SeededRandom(seed)
@@ -109,11 +112,13 @@ class AccessLink:
 
 
 class FaultyLink:
-    """Applies `Faults` to the datagrams that travel in one direction.
+    """Drops, delays and duplicates the datagrams that travel in one direction, as specified by `Faults`.
 
-    All times are in seconds on the same clock. Each datagram draws the same number of random values, regardless of
-    the configured faults. If you raise the loss rate and keep the seed, the link therefore still drops every
-    datagram that it dropped before.
+    All times are in seconds on the same clock.
+
+    The link draws a fixed number of random values for each datagram, regardless of which faults are configured.
+    This makes runs with the same seed comparable. For example, after you raise the loss rate, the link still drops
+    every datagram that it dropped before.
     """
 
     __slots__ = ("_count", "_faults", "_free_at", "_rng", "_waiting", "lost", "overflowed")

@@ -1,7 +1,7 @@
 """A `Transport` wrapper that injects the faults modeled by `faulty_link`.
 
-The wrapper has no task of its own. Delayed datagrams are sent and delivered from `wait_readable`, which the main
-loop always awaits.
+The wrapper needs no background task to release delayed datagrams. Its `wait_readable` method does that work,
+because the member's main loop calls this method whenever it is idle.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ DRAIN_MAX = 64
 
 
 def _profile_of(faults: FaultSettings) -> LinkProfile:
-    """Build the link profile that `faults` describes.
+    """Return the `LinkProfile` (a model of a network link) that the fault settings ask for.
 
-    The result is the profile named in `faults.profile`, or a fault-free profile if none is named. If
-    `faults.stall_s` is set, stalls of that length are added.
+    The starting point is the built-in profile named in `faults.profile`, or a perfect link if no name is given. If
+    `faults.stall_s` is set, the link additionally stalls at recurring intervals, for that many seconds each time.
     """
     profile = find_profile(faults.profile) if faults.profile else LinkProfile()
     if not faults.stall_s:
@@ -36,9 +36,10 @@ def _profile_of(faults: FaultSettings) -> LinkProfile:
 
 
 class FaultyTransport:
-    """Wraps a `Transport` and injects faults in both directions.
+    """Wraps a `Transport`, and injects faults into both outgoing and incoming traffic.
 
-    `clock` returns the current time in seconds. The delays are awaited with trio.
+    `clock` is a function that returns the current time in seconds. This class must run under trio, which it uses
+    to wait for delayed datagrams.
     """
 
     def __init__(self, transport: Transport, faults: FaultSettings, clock: Callable[[], float]) -> None:

@@ -1,9 +1,13 @@
-"""The key log format, modeled on SSLKEYLOGFILE: one line of text for each direction of each channel.
+"""The format of the key log, a text file with the keys for decrypting captured traffic.
 
-    DATA_KEY <receiver index, as on the wire> <key>        both in hexadecimal
+The format is modeled on SSLKEYLOGFILE. There is one line for each direction of each encrypted channel:
 
-The receiver index in a DATA datagram selects the key that decrypts it. Lines that start with # are comments. A key
-log and a packet capture together reveal all traffic, so the log is written only on request.
+    DATA_KEY <receiver index> <key>
+
+The receiver index is the channel ID in the header of a DATA datagram, with its bytes in the same order. Both
+values are hexadecimal. Lines that start with # are comments.
+
+A key log and a packet capture together reveal all traffic, so the key log is disabled by default.
 """
 
 from __future__ import annotations
@@ -76,7 +80,7 @@ class KeyRing:
             self.add(index, key)
 
     def open_untrusted(self, datagram: bytes) -> bytes | None:
-        """Decrypt a DATA datagram and return its frames, or None if no key in the ring fits."""
+        """Decrypt a DATA datagram and return its frames. Return None if no stored key can decrypt it."""
         if len(datagram) < HEADER_SIZE + TAG_SIZE or datagram[0] != TYPE_DATA:
             return None
         header = datagram[:HEADER_SIZE]

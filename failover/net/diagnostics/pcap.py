@@ -28,7 +28,11 @@ _MAGICS = {
 }
 _PCAPNG = b"\x0a\x0d\x0d\x0a"
 _LINK_HEADERS = {0: 4, 1: 14, 12: 0, LINK_RAW_IP: 0, 113: 16, 276: 20, 228: 0, 229: 0}
-"""The link-layer header size by link type: BSD loopback, Ethernet, raw IP, Linux cooked (v1, v2), IPv4, IPv6."""
+"""Maps each supported pcap link type to the size of its link-layer header, in bytes.
+
+The types are BSD loopback (0), Ethernet (1), raw IP (12 and `LINK_RAW_IP`), Linux cooked capture (113 and 276),
+IPv4 (228) and IPv6 (229).
+"""
 _VLAN_TAGS = (b"\x81\x00", b"\x88\xa8")
 _UDP = 17
 _IPV4 = Struct(">BBHHHBBH4s4s")

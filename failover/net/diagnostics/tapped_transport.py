@@ -46,7 +46,7 @@ class TappedTransport:
         self._listener(data, self._local(address), address)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
-        """Return the next datagram, or None, and report it to the listener."""
+        """Receive the next datagram and report it to the listener. Return None if no datagram is waiting."""
         received = self._transport.receive_nowait()
         if received is not None:
             data, source = received
@@ -72,9 +72,10 @@ class TappedTransport:
         return self._transport.counters if isinstance(self._transport, CountsLosses) else {}
 
     def _local(self, other: Address) -> Address:
-        """Return a local address of the same IP version as `other`, to show as this side of a datagram.
+        """Return the local address to report to the listener for traffic with the remote address `other`.
 
-        This is a guess, because a socket that is bound to all interfaces does not report which address it used.
+        A socket that is bound to all interfaces does not reveal which address it used. This method therefore
+        guesses, by picking a local address of the same IP version as the remote address.
         """
         is_ipv6 = ":" in other.ip
         if is_ipv6 not in self._own:
