@@ -489,25 +489,28 @@ async def open_member(
         name: This member's display name; at most 64 bytes of UTF-8.
         bind: The local address to listen on. "::" means all IPv6 and IPv4 interfaces, and "0.0.0.0" all IPv4
             interfaces.
-        port: The UDP port. 0 reuses the port of the previous run, or picks a free one.
+        port: The UDP port. If this is 0, the member reuses the port of its previous run, or picks a free port.
         addresses: Additional addresses at which this member is reachable, such as "203.0.113.5:7777",
             "[2001:db8::1]:7777" or "game.example.org:7777". They are put in tickets and sent to the other members.
-            You can pass up to 4 addresses, of which up to 2 can be DNS names. All IP addresses of a name are used.
-            Names are resolved repeatedly, so their DNS records can change.
+            You can pass up to 4 addresses, of which up to 2 can be DNS names. If a name resolves to several IP
+            addresses, all are used. Names are resolved repeatedly, so later changes to their DNS records take
+            effect.
         settings: Timeouts and limits. All members should use the same settings.
         transport: A custom transport to use instead of UDP. The traffic is still encrypted.
         group: A fixed list of the computers that form the cluster, to use instead of `ticket` and `create`. The
             computers can start in any order. The call waits until a majority of them is running, and that majority
             creates the cluster. The remaining computers join when they start.
         wake: Called from the member's thread whenever an event has been queued.
-        fitness: Returns how suitable this computer is as host, from 1 (worst) to 255 (best), or 0 if unknown. It
-            is called every few seconds and must not block. By default, the library measures fitness itself.
+        fitness: A function that returns how suitable this computer is as host, from 1 (worst) to 255 (best), or 0
+            if unknown. It is called every few seconds and must not block. By default, the library measures fitness
+            itself.
         surroundings: Replacements for the clock, the random number generator and other parts of the environment,
             mainly for tests.
 
     Raises:
         BadTicket, Unreachable, NotAdmitted: Joining failed. The storage keeps only the member's key.
-        WrongVersion: This program does not support the cluster's rules version. The storage is unchanged.
+        WrongVersion: This program does not support the cluster's version of the game rules. The storage is
+            unchanged.
         StorageInUse, StorageCorrupt, StorageFailed: The storage could not be opened. It is unchanged.
         StorageMissing: There is nothing to resume, and neither `ticket` nor `create` was given. An empty storage
             file is left behind.
@@ -517,23 +520,26 @@ async def open_member(
         MachineFailed: The state machine could not be restored from the storage.
         BadSettings: A file named in `settings.net` cannot be created.
 
-    Restoring the stored state blocks the calling thread: about one second for 64 MiB, depending on the state
-    machine. Use `start_member` if your program cannot pause for that long.
+    Restoring the stored state blocks the calling thread. A state of 64 MiB takes about one second, depending on
+    the state machine. Use `start_member` if your program cannot pause for that long.
 
-    Opening a member affects the whole process. The library lowers `sys.setswitchinterval` to 0.1 ms (1 ms on
-    Windows), so that its threads run promptly. It also applies `gc.freeze` while the member is open, so that
-    garbage collections stay too short to delay a heartbeat. The library does not call `gc.freeze` if you pass
-    `Surroundings(tends_garbage=False)` or call it yourself. While the member is open, Windows uses 1 ms timers and
-    macOS disables App Nap for this process.
+    Opening a member affects the whole process:
 
-    When the `async with` block exits, even by cancellation, the member hands over the host role. It remains a
-    member of the cluster unless you call `leave()`.
+    - The library lowers `sys.setswitchinterval` to 0.1 ms (1 ms on Windows), so that its threads run promptly.
+    - The library applies `gc.freeze` while the member is open. This keeps garbage collections short, so that they
+      do not delay heartbeats. To opt out, pass `Surroundings(tends_garbage=False)` or call `gc.freeze` yourself.
+    - While the member is open, Windows uses 1 ms timers and macOS disables App Nap for this process.
+
+    When the `async with` block exits, even by cancellation, a member that is the host hands over that role. The
+    member stays in the cluster unless you call `leave()`.
 
     Ctrl+C also exits the block cleanly, and `trio.run` then raises `KeyboardInterrupt`. If your program has a
     nursery, that exception is wrapped in an exception group. Use `except* KeyboardInterrupt` around `trio.run` to
-    catch both forms. If Ctrl+C arrives while the library, the state machine or the server function is running, the
-    interrupt is deferred until the program next waits. Ctrl+C therefore cannot break an infinite loop in that
-    code.
+    catch the exception whether or not it is wrapped.
+
+    If Ctrl+C arrives while the library, the state machine or the server function is running, the interrupt is
+    deferred until the program next waits. Ctrl+C therefore cannot break an infinite loop in your state machine or
+    server function.
     """
     own_addresses = given.check(machine, serve, name, port, addresses)
     settings, surroundings = settings or Settings(), surroundings or Surroundings()
