@@ -1,4 +1,4 @@
-"""The format of the key log, a text file with the keys for decrypting captured traffic.
+"""The format of the key log, a file that holds the keys for decrypting captured traffic.
 
 The format is modeled on SSLKEYLOGFILE. There is one line for each direction of each encrypted channel:
 
