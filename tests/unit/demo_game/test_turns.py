@@ -79,13 +79,13 @@ def test_a_turn_times_out_when_its_time_is_over_and_not_before(room: Any) -> Non
     room.now_ms += 1
     late = time_out(room)
     room.do(late)
-    assert "different turn or host" in room.refused(late)
+    assert "timer command is stale" in room.refused(late)
 
 
 def test_nothing_times_out_without_a_turn_timer(room: Any) -> None:
     room.deal(2, turn=0)
     room.now_ms += 10**9
-    assert "different turn or host" in room.refused(time_out(room))
+    assert "timer command is stale" in room.refused(time_out(room))
     room.do(a_move(room), room.on_turn())
 
 
@@ -135,7 +135,7 @@ def test_a_timeout_of_the_old_host_does_nothing(room: Any) -> None:
     old = time_out(room)
     room.now_ms += 20_000
     room.do(HostChanged(room.members[1]))
-    assert "different turn or host" in room.refused(old)
+    assert "timer command is stale" in room.refused(old)
     assert "has not expired" not in room.refused(Tick(old.turn, old.epoch, 1))
 
 

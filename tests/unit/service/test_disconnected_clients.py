@@ -143,7 +143,7 @@ async def test_a_message_taken_just_as_its_consumer_disconnects_is_requeued(serv
 async def test_a_message_that_cannot_be_requeued_is_logged(world, server, monkeypatch, caplog):
     await put(server, "first")
     await disconnect_during_the_commit(server, monkeypatch, "GET", partial(setattr, world.air, "loss", 1.0))
-    await until(lambda: "a message of topic 'mail' may be lost" in caplog.text)
+    await until(lambda: "a message from topic 'mail' may be lost" in caplog.text)
 
 
 @pytest.mark.parametrize("target", ["/kv?watch", "/log"])
