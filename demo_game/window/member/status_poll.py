@@ -45,7 +45,9 @@ class StatusPoll:
         if self._asked is not None and self._asked.done():
             if self._asked.exception() is None:
                 self.status = self._asked.result()
-                changes.set_has_host(self.status.host is not None, now)
+                # A status that was requested before the latest host migration may still report no host.
+                if not changes.recent or changes.recent[-1].at <= self._asked_at:
+                    changes.set_has_host(self.status.host is not None, now)
                 changes.record_names(self.status.members)
             self._asked = None
         is_urgent = self.status is not None and self.status.host is None

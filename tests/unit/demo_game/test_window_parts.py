@@ -5,8 +5,10 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -26,6 +28,7 @@ from demo_game.window.member import texts
 from demo_game.window.member.host_changes import BANNER_S, HostChanges
 from demo_game.window.member.requests import sentence
 from demo_game.window.member.saved import Saved, Settings
+from demo_game.window.member.status_poll import StatusPoll
 from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import QUEUED_MAX, AttackAnimation
 from tests.ui.scenes import member_id, status_of, table_of, with_turn_of
@@ -391,6 +394,17 @@ def test_unresponsive_host_banner_is_delayed_and_quorum_loss_banner_is_red() -> 
     story.on_event(failover.QuorumRegained(), table, 11.0)
     story.set_has_host(True, 11.0)
     assert story.banner(11.1, table) is None
+
+
+def test_a_status_requested_before_a_migration_does_not_hide_the_new_host() -> None:
+    changes, poll, table, stale = HostChanges(), StatusPoll(), table_of(2, 3), Future()
+    member = SimpleNamespace(status=iter([stale, Future()]).__next__)
+    changes.on_table(table, 9.0)
+    poll.poll(member, changes, 10.0, lambda future: None)
+    changes.on_event(host_changed(), table, 10.1)
+    stale.set_result(replace(status_of(table), host=None))
+    poll.poll(member, changes, 10.2, lambda future: None)
+    assert changes.banner(10.5, table).tone == "moved"
 
 
 def test_spectator_is_shown_by_name() -> None:
