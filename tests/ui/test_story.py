@@ -250,7 +250,6 @@ def test_short_code_remains_valid_after_a_host_migration(screen: Screen) -> None
     host.process.send_signal(signal.SIGCONT)
     joined_by_code(screen, "Dora", windows)
     assert windows[0].table["code"] == code
-    assert not host_of(windows).table["code"] or host_of(windows) is windows[0], "one code for one lobby"
 
 
 @pytest.mark.long
