@@ -1,8 +1,8 @@
-"""Hexhold, a dice strategy game on a hex map for 2 to 8 players that keeps running when its host leaves.
+"""Hexhold, a dice strategy game for 2 to 8 players on a hex map. Games continue when the host leaves.
 
     rules/       map generation, dice rolls, moves and bots
     table/       the lobby and game state, and the state machine that failover replicates
-    play/        sessions: open a member, play, host and write the journal
+    play/        the player, host and witness processes, and the recording of their games
     replay/      the replay file format, its verification and its transcript
     terminal/    the text interface
     window/      the graphical interface
