@@ -37,14 +37,14 @@ NONCES = 64
 """Number of candidate nonces that a player generates for each game.
 
 A nonce is a player's secret contribution to the game's random seed. The seed determines the turn order. In a solo
-game, the program tries the candidates to find a nonce that gives the player the first turn. With this many
-candidates, the search almost always succeeds.
+game, the program looks for a candidate that gives the player the first turn. One of 64 candidates almost always
+does.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Player:
-    """A player's identity and random secret, together with the settings for automatic play."""
+    """A player's identity, the secret behind their share of the random seed, and their autoplay settings."""
 
     member: bytes
     name: str

@@ -251,9 +251,10 @@ class _End:
 def finish_chain(
     chain: bytes, names: tuple[str, ...], digest: bytes, *, is_cut: bool, version: int = VERSION
 ) -> bytes:
-    """Finish the hash chain, and return the checksum of the whole replay (`Replay.seal`).
+    """Finish the hash chain, and return the checksum of the whole replay (stored in `Replay.seal`).
 
-    This last step hashes the player names, the final state's digest, the truncation flag and the format version.
+    The checksum covers `chain`, the player names, the digest of the final game state and the file format version.
+    It also covers `is_cut`, which records whether the recording stopped early at a size limit.
     """
     return hashlib.sha256(chain + encode(_End(version, names, is_cut, digest))).digest()
 

@@ -66,10 +66,10 @@ def shuffled(items: list[int], seed: bytes, purpose: str) -> list[int]:
 
 
 def seal(seed: bytes, turn: int, attack: int) -> bytes:
-    """Return the "seal": a 4-byte hash that identifies the next attack's roll without revealing it.
+    """Return a 4-byte hash that identifies the next attack's dice roll without revealing the roll.
 
-    The game displays the seal before and after a host migration. An unchanged seal shows the players that the new
-    host will roll the same dice as the old host would have.
+    The game calls this hash the "seal" and displays it before and after a host migration. If the hash is
+    unchanged, the players can see that the migration did not change the next roll.
     """
     return hashlib.sha256(b"hexhold seal" + draw(seed, "attack", turn, attack)).digest()[:SEAL_SIZE]
 

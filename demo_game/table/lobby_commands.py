@@ -230,9 +230,9 @@ def _deal_if_revealed(table: Table, now_ms: int) -> Table:
 def deal(table: Table, now_ms: int) -> Table:
     """Compute the random seed, shuffle the turn order and set up the starting position.
 
-    The seed is derived from the secret values (nonces) that the players have revealed. If some nonces are missing,
-    the game starts without them, and a chat announcement names the players who did not reveal one. If all nonces
-    are missing, the seed would be predictable, so the players return to the lobby instead.
+    The seed is derived from the secret values (nonces) that the players have revealed. The game starts even if
+    some players have not revealed a nonce, and a chat announcement names those players. If no player has revealed
+    a nonce, the seed would be predictable. In that case, the players return to the lobby.
     """
     silent = ", ".join(seat.name for seat in _unrevealed_seats(table))
     if silent:

@@ -288,7 +288,10 @@ class Table:
 
     @property
     def seal(self) -> bytes:
-        """A hash of the next attack's dice roll, or empty if no game has started. See `luck.seal`."""
+        """A hash that identifies the next attack's dice roll, or empty if no game has started.
+
+        Players can compare the hash before and after a host migration to see that the roll has not changed.
+        """
         return self.position.seal if self.position else b""
 
     def seat_of(self, member: bytes | None, number: int) -> int:

@@ -101,13 +101,13 @@ class Requests:
 
 
 def automatic_command(player: Player, table: Table, *, wants_seat: bool, solo: bool) -> Command | None:
-    """Return the next command that the window should send without player input, or None.
+    """Return the next command that the window should send without player input, or None if none is due.
 
     Such a command does one of the following:
 
-    - It takes a seat, or reclaims the player's seat.
-    - It reveals the secret random value that the player contributes to the seed for the dice.
-    - It starts a solo game.
+    - It takes a free seat, or reclaims the player's seat.
+    - It reveals the player's secret contribution to the game's random seed.
+    - In a solo game, it marks the player as ready or starts the game.
     """
     place = table.seat_of(player.member, player.number)
     if place < 0:
