@@ -47,7 +47,7 @@ def verify(files: tuple[Path, ...]) -> None:
         comparison = compare(replay, other)
         both = f"{path} and {other_path}"
         if comparison.problem:
-            click.echo(f"{both}: not the same game: {comparison.problem}")
+            click.echo(f"{both} do not record the same game: {comparison.problem}")
             problems.append(f"{path.name} and {other_path.name}: {comparison.problem}")
         else:
             click.echo(f"{both}: the same game, {comparison.common} entries in common")

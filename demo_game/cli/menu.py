@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 def menu(**options: Any) -> None:
     """Open the main menu, where you can play solo, host, join or resume a game. This is the default command."""
     if not start.has_display():
-        raise click.UsageError("no display is available; run demo-game solo to play in this terminal")
+        raise click.UsageError("no display is available; run `demo-game solo` to play in this terminal")
     if options["headless"] or options["terminal"] or options["data"] is not None:
         from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 

@@ -54,7 +54,7 @@ network_options = _combine(
     click.option(
         "--data",
         type=click.Path(path_type=Path),
-        help="Folder for the saved game. Use the same folder again to resume.",
+        help="Folder in which the game is saved. To resume the game, pass the same folder again.",
     ),
     click.option(
         "--port",

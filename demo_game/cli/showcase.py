@@ -56,7 +56,8 @@ This many player windows fit on the screen next to the showcase's overview windo
 @click.option(
     "--report",
     type=click.Path(path_type=Path, dir_okay=False),
-    help="Run all checks on this computer and write a short report that you can send to the developers.",
+    help="Test this computer's clock, storage and networking, run the showcase, and write a report for the "
+    "developers to this file.",
 )
 @click.option(
     "--timeout-factor",

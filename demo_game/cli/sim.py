@@ -23,8 +23,8 @@ from demo_game.rules.land import SIZES
     "skills",
     type=cli_options.SKILLS,
     multiple=True,
-    help="Skill level of the bots. Repeat this option to mix levels. The bots then change seats after each "
-    "game. Default: hard.",
+    help="Skill level of the bots. Repeat this option to mix levels. The bots rotate seats after each game, so "
+    "that every level plays in every seat. Default: hard.",
 )
 @click.option(
     "--newcomer",
@@ -58,7 +58,7 @@ def sim(players: int, games: int, size: str, skills: tuple[str, ...], **rest: An
     )
     _print_tally(tally, players)
     if rest["newcomer"]:
-        click.echo(f"The newcomer won {100 * tally.by_seat[0] / tally.games:.0f}% of the games")
+        click.echo(f"The simulated beginner won {100 * tally.by_seat[0] / tally.games:.0f}% of the games")
 
 
 def _print_tally(tally: balance.Tally, players: int) -> None:

@@ -54,7 +54,7 @@ async def witness(config: WitnessConfig, output: Printer) -> None:
     async def work() -> None:
         config.data.mkdir(parents=True, exist_ok=True)
         while await _run_once(config, output):
-            output("The players continued the game without this witness. Rejoining them.")
+            output("The players continued the game without this witness. Rejoining the game.")
 
     await run_until_signal(work)
 
@@ -91,7 +91,7 @@ async def _until_stopped(opened: failover.Witness, output: Printer) -> BaseExcep
     """
     async for event in opened.events():
         if isinstance(event, failover.MemberLeft) and event.member == opened.id:
-            output("The players removed this witness. Exiting.")
+            output("The players removed this witness from the game. Exiting.")
             return None
         if isinstance(event, failover.Stopped):
             return event.error
@@ -112,7 +112,7 @@ async def _report_voting(opened: failover.Witness, output: Printer) -> NoReturn:
         if votes and not voted:
             output(f"Voting as a witness for {_listed(players)}. If one of them crashes, the game continues.")
         elif voted and not votes:
-            output(f"Standing by: {_listed(players)} do not need an extra vote right now.")
+            output(f"Standing by: {_listed(players)} do not need this witness's vote right now.")
         voted = votes
         await trio.sleep(POLL_INTERVAL_S)
 

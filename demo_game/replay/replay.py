@@ -159,7 +159,8 @@ def decode_replay_untrusted(data: bytes) -> Replay:
     version = int.from_bytes(body[:2], "big")
     if not 1 <= version <= VERSION:
         raise BadReplay(
-            f"unsupported replay version {version}; this version of Hexhold plays versions 1 to {VERSION}"
+            f"unsupported replay format version {version}; this release of Hexhold reads format versions 1 "
+            f"to {VERSION}"
         )
     try:
         replay = decode_untrusted(Replay, body)
@@ -196,7 +197,9 @@ def tables(replay: Replay) -> Iterator[tuple[Entry, Table, Reply]]:
         try:
             table, reply = apply_order_untrusted(table, entry.order, entry.sender or None, entry.time_ms)
         except _INVALID_STATE_ERRORS as error:
-            raise BadReplay(f"cannot apply entry {entry.index}: the game state is invalid") from error
+            raise BadReplay(
+                f"cannot apply log entry {entry.index}: the replay's initial game state is invalid"
+            ) from error
         yield entry, table, reply
 
 

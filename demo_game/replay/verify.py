@@ -102,9 +102,9 @@ def verify(replay: Replay) -> Verification:
 
 def _check_order(before: Entry | None, now: Entry) -> None:
     if before is not None and now.index <= before.index:
-        raise _Mismatch("the log index is not greater than the previous entry's")
+        raise _Mismatch("this entry's log index is not greater than that of the previous entry")
     if before is not None and now.time_ms < before.time_ms:
-        raise _Mismatch("the timestamp is earlier than the previous entry's")
+        raise _Mismatch("this entry's timestamp is earlier than that of the previous entry")
 
 
 def _check(computed: Claim, claimed: Claim) -> None:
@@ -117,7 +117,7 @@ def _check(computed: Claim, claimed: Claim) -> None:
 def _check_end(replay: Replay, chain: bytes, last: Table) -> None:
     names, digest = names_of(last), digest_untrusted(last)
     if replay.names != names:
-        raise _Mismatch("the listed names do not match the players in the game")
+        raise _Mismatch("the player names stored in the replay do not match those in the final game state")
     if replay.digest != digest:
         raise _Mismatch("the game state does not match the stored digest")
     if replay.seal != finish_chain(chain, names, digest, is_cut=replay.is_cut, version=replay.version):

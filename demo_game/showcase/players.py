@@ -229,7 +229,7 @@ class Players:
             return
         status = self.wait_for(process.running.poll, _QUIT_S_MAX, f"{name} did not quit in time", show)
         if departure is Departure.QUIT and status != 0:
-            raise ShowcaseFailed(f"{name} quit with status {status}")
+            raise ShowcaseFailed(f"{name} was asked to quit, but exited with status {status} instead of 0")
         self.spawn(name)
 
     def end(self) -> None:

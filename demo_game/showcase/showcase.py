@@ -160,7 +160,9 @@ def run(
     players.close()
     kills = sum(each.departure is Departure.CRASH for each in figures.failovers)
     if kills < show.kills:
-        figures.complaints.append(f"only {kills} of {show.kills} host kills ended in a successful migration")
+        figures.complaints.append(
+            f"a new host took over after only {kills} of the {show.kills} planned host crashes"
+        )
     if show.keep or figures.complaints:
         figures.folder = folder
     else:

@@ -313,4 +313,4 @@ def decode_reply_untrusted(data: bytes) -> Reply:
         return decode_untrusted(Accepted, data[1:])
     if data[:1] == b"\x00":
         return decode_untrusted(Refused, data[1:])
-    raise Malformed("a reply must start with 1 (accepted) or 0 (refused)")
+    raise Malformed("the first byte of a reply must be 1 (accepted) or 0 (refused)")

@@ -63,8 +63,8 @@ def init(file: Path, members: str, expect: int | None, name: str | None) -> None
     )
     if group.machines % 2 == 0:
         click.echo(
-            f"Note: {group.machines} machines tolerate no more failures than {group.machines - 1}, because "
-            "a majority must stay online."
+            f"Note: a cluster of {group.machines} machines tolerates no more failures than a cluster of "
+            f"{group.machines - 1}, because a majority must stay online."
         )
 
 
@@ -80,12 +80,12 @@ def machine_options(command: _F) -> _F:
         click.option(
             "--ephemeral",
             is_flag=True,
-            help="Keep the state in memory. After a restart, this machine joins as a new member.",
+            help="Keep the replicated state only in memory. After a restart, this machine joins as a new member.",
         ),
         click.option(
             "--folder",
             type=click.Path(file_okay=False, path_type=Path),
-            help="Folder for the stored state.  [default: the user's data folder]",
+            help="Folder in which this machine stores the replicated state.  [default: the user's data folder]",
         ),
         click.option(
             "--port",
@@ -136,13 +136,16 @@ class PassthroughCommand(click.Command):
     type=click.FloatRange(0, 3600),
     default=3.0,
     show_default=True,
-    help="Seconds to wait after SIGTERM before sending SIGKILL.",
+    help="Seconds that COMMAND gets to exit after SIGTERM, before it is killed with SIGKILL.",
 )
 @click.option(
-    "--check", help="Health check command, run every 5 s. COMMAND is restarted after three failures in a row."
+    "--check",
+    help="Health check command, run every 5 s. If the check fails three times in a row, COMMAND is restarted.",
 )
 @click.option(
-    "--check-http", metavar="URL", help="Like --check, but requests URL and expects a 2xx or 3xx status."
+    "--check-http",
+    metavar="URL",
+    help="Like --check, but the check is an HTTP request to URL. A 2xx or 3xx status passes.",
 )
 @click.argument("command", metavar="-- COMMAND...", nargs=-1, required=True)
 def run(

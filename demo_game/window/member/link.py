@@ -426,12 +426,16 @@ class Link:
                 self.was_removed = error is None
                 self.error = "You were removed from the table." if error is None else one_line(error)
             case failover.Rejoined(kept_entries=count, kept_in=file) if count:
-                self.toasts.append(f"{count} of your moves are not part of this game. They were saved to {file}")
+                self.toasts.append(
+                    f"{count} log entries from your copy are not in this game. They were saved to {file}"
+                )
             case failover.GenerationMet(has_host=True) if self.is_host:
                 name = self.host_changes.name_of(event.member, self.table)
                 self.host_changes.note = f"{name} also continued alone. The game has split in two."
             case failover.MemberJoined(name=name, is_witness=True):
-                self.toasts.append(f"{name} joined as a witness. A two-player game can now survive a crash.")
+                self.toasts.append(
+                    f"{name} joined as a witness. A two-player game now continues if one player crashes."
+                )
             case failover.MemberLeft(name=name, was_removed=True):
                 self.toasts.append(f"{name} was removed from the table. Existing tickets no longer work.")
                 self._invitation.mark_revoked()

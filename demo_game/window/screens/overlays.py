@@ -132,7 +132,7 @@ class Pause(Card):
             self.context.copy(done.result())
             self.context.toast("Ticket copied to the clipboard.")
         else:
-            self.context.toast("Could not create a ticket without a host. Try again.")
+            self.context.toast("Could not create a ticket: the game has no host right now. Try again.")
         return True
 
 
@@ -179,7 +179,7 @@ class ContinueAloneCard(Card):
     def fill(self, page: Page, box: Box) -> None:
         y = page.paragraph(
             "You will become the host and continue from this computer's copy of the game. Other players "
-            "can rejoin, but if they also continued, the game will split in two.",
+            "can rejoin. If they also continued alone, the game will split in two.",
             Box(box.x, box.y, box.width, 90),
         )
         lost = self._lost()
