@@ -50,7 +50,7 @@ class DiskProgress:
 
     @property
     def hard_state_is_durable(self) -> bool:
-        """Whether the term, the vote and the upper bound on promise length are all on disk."""
+        """Whether the current `HardState` is entirely on disk, with no change still waiting to be written."""
         return not self._hard_state_changed and not self._hard_states_pending
 
     @property
@@ -67,7 +67,10 @@ class DiskProgress:
         self._hard_state_changed = self._vote_changed = True
 
     def on_ceiling_changed(self) -> None:
-        """Include the hard state in the next write, because the upper bound on promise length has changed."""
+        """Include the hard state in the next disk write, because its `promise_ceiling_s` has changed.
+
+        That field limits how long this member may promise not to vote.
+        """
         self._hard_state_changed = True
 
     def truncate_from(self, index: LogIndex) -> None:

@@ -55,11 +55,12 @@ class Election:
         self.unresponsive = unresponsive
         """The voters that did not respond to the pre-vote, and are probably unreachable."""
         self._yield_s = yield_s
-        """Extra seconds to wait before retrying a voter that refused because it had promised not to vote.
+        """Extra seconds to wait before asking a voter again after a temporary refusal.
 
-        The delay starts when that voter's promise ends. At that moment, the voter might start its own campaign,
-        which should win if the voter has the better rank. Without the delay, both members could campaign at once.
-        Each member would grant the other's pre-vote, and the real vote would be split.
+        A voter refuses while it is bound by its promise to the old leader not to vote. The extra delay starts when
+        that promise ends. At that moment, the voter might start its own campaign, which should win if the voter
+        has the better rank. Without the delay, both members could campaign at once. Each member would grant the
+        other's pre-vote, and the real vote would be split.
         """
         self._granted: set[MemberId] = {state.me} if stage is Stage.PRE_VOTE else set()
         self._refused: set[MemberId] = set()

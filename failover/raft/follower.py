@@ -93,9 +93,10 @@ class FollowerRole:
             self._commitment = message
 
     def is_exit_notice(self, secret: bytes) -> bool:
-        """Return whether `secret` matches the hash that the leader announced.
+        """Return whether `secret` proves that the leader's process has died.
 
-        A match proves that the leader has died, because its watchdog process reveals the secret only then.
+        The leader announces the hash of a secret in advance. A separate watchdog process monitors the leader, and
+        reveals the secret only if the leader dies.
         """
         return self._commitment == ExitCommitment(self._state.term, sha256(secret).digest())
 

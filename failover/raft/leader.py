@@ -141,7 +141,7 @@ class LeaderRole:
     # --- timers ---
 
     def expires_at(self, now: float) -> float:
-        """Return when this leader must step down unless it receives more promises."""
+        """Return the time at which this leader must step down, unless heartbeat responses renew its lease."""
         if self.transfer is not None and self.transfer.released:
             return self.transfer.expires_at
         return self.lease.expires_at(self.membership, now)
@@ -175,7 +175,9 @@ class LeaderRole:
         self.replication.tick(now)
         self._consider_transfer(now)
         if self.has_released:
-            return True  # send no heartbeats, which would make the voters promise again not to vote
+            # Send no heartbeats. Each one would stop its receiver from voting, which would delay the election of
+            # the successor.
+            return True
         if now >= self._next_round:
             # Keep to the heartbeat schedule when a tick is slightly late. After a longer stall, skip the missed
             # heartbeats instead of sending them in a burst.
@@ -252,9 +254,9 @@ class LeaderRole:
             progress.commitment_acks += 1
         if message.round <= self.lease.round:
             self.reads.record_response(sender, message.round)
-        # A follower caps its promises not to vote at a limit that it has stored on disk. Until the follower has
-        # stored a higher limit, a promise can be so short that the lease would expire before the next heartbeat.
-        # Ignore such a promise, and retransmit the heartbeat.
+        # In its response, a follower promises not to vote for some time. That time is capped by a limit on the
+        # follower's disk. Until the follower has stored a higher limit, the time can be so short that the lease
+        # would expire before the next heartbeat. Ignore such a promise, and retransmit the heartbeat.
         is_too_short = 0 < message.promise_s < self._state.timing.promise_s / 2
         sent_at = self.lease.record_promise(sender, message.round, 0.0 if is_too_short else message.promise_s)
         if sent_at is not None:
@@ -287,7 +289,7 @@ class LeaderRole:
             progress.heartbeat_attempts += 1
 
     def promise_s(self, now: float) -> float:
-        """Return the length of the longest promise not to vote that this leader requests from any voter."""
+        """Return the longest election timeout, in seconds, that this leader asks any voter to use."""
         voters = self.membership.all_voters
         asked = [self._promise_s(m, each, now) for m, each in self.replication.progress.items() if m in voters]
         return max(asked, default=self._state.policy.promise_length.seconds(0.0, now))

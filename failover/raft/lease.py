@@ -56,17 +56,23 @@ slightly longer, and the headroom avoids another write in that case.
 
 
 class Promise:
-    """The promises not to vote that this member has made. They stay in force when its Raft role changes."""
+    """Tracks how long this member must refrain from voting, as it has promised the leader.
+
+    A promise stays in force when the member's Raft role changes.
+    """
 
     def __init__(self, ceiling_s: float, term: Term, restarted_at: float) -> None:
         self.ceiling_s = ceiling_s
-        """The longest promise that this member may grant. This limit is stored on disk."""
+        """The longest time, in seconds, that this member may promise not to vote. It is stored on disk."""
         self.ceiling_written_s = ceiling_s
         """The new value of `ceiling_s` while it is being written to disk. Otherwise equal to `ceiling_s`."""
         self._until = restarted_at + ceiling_s
-        """When the last promise ends. After a restart this is unknown, so the longest possible one is assumed."""
+        """The time until which this member has promised not to vote.
+
+        A restarted member has forgotten its promises, so it assumes that it has just made the longest one allowed.
+        """
         self._term = term
-        """An upper bound on the term in which this member last promised not to vote."""
+        """The term in which this member last promised not to vote. After a restart, it may be a later term."""
         self.granted_s = 0.0
         """The length of the most recent promise not to vote, in seconds."""
         self.released_term = Term(0)
@@ -86,24 +92,24 @@ class Promise:
         """
 
     def grant(self, term: Term, asked_s: float, now: float) -> float:
-        """Promise the leader of `term` not to vote for `asked_s` seconds, and return the length granted.
+        """Promise the leader of `term` that this member will not vote during the next `asked_s` seconds.
 
-        The length is capped at `ceiling_s`, the limit that is stored on disk.
+        Returns the duration actually promised, which is at most `ceiling_s`.
         """
         self.granted_s = min(asked_s, self.ceiling_s)
         self._term, self._until = term, max(self._until, now + self.granted_s)
         return self.granted_s
 
     def void(self, term: Term) -> None:
-        """Cancel this member's promises not to vote, because the leader of `term` has stopped for good.
+        """Free this member from its promises not to vote, because the leader of `term` has stopped for good.
 
-        Does nothing if the member may have made a promise in a later term.
+        Does nothing if the member might have made such a promise in a later term.
         """
         if term >= self._term:
             self._until, self.released_term = -math.inf, term
 
     def until(self) -> float:
-        """Return when the last promise ends."""
+        """Return the time until which this member has promised not to vote."""
         return self._until
 
     def withheld_until(self) -> float:
@@ -111,9 +117,10 @@ class Promise:
         return max(self.until(), self.unwinding_until)
 
     def raise_ceiling(self, asked_s: float, max_s: float) -> bool:
-        """Begin to raise the limit on promise length, if the requested length `asked_s` exceeds the limit.
+        """Start raising `ceiling_s`, the limit on how long this member may promise not to vote.
 
-        Returns True if there is a new limit, which the caller must write to disk.
+        The limit is raised only if the leader's request, `asked_s`, exceeds it. Returns True if there is a new
+        limit, which the caller must write to disk.
         """
         is_pending = self.ceiling_written_s > self.ceiling_s
         if is_pending or asked_s <= self.ceiling_s or self.ceiling_s >= max_s:
@@ -122,7 +129,7 @@ class Promise:
         return True
 
     def on_ceiling_stored(self) -> None:
-        """Start using the higher limit on promise length, now that it is on disk."""
+        """Put the new value of `ceiling_s` into effect, now that it is on disk."""
         self.ceiling_s = self.ceiling_written_s
 
 
@@ -136,9 +143,9 @@ class Lease:
         """The number of the latest round of heartbeats."""
         self._sent: dict[int, float] = {}
         self._asked: dict[int, float] = {}
-        """The longest promise that was requested in each heartbeat round.
+        """For each heartbeat round, the longest time that any follower was asked to refrain from voting.
 
-        If a response promises more than was requested, only the requested length counts.
+        If a follower promises a longer time, only the requested time counts toward the lease.
         """
         self._backed_until: dict[MemberId, float] = {}
         self._first_due = first_due
@@ -174,10 +181,11 @@ class Lease:
         return sent
 
     def until(self, membership: Membership) -> float:
-        """Return when the lease ends under `membership`.
+        """Return the time at which the lease ends, given the voters in `membership`.
 
-        The leader counts itself toward the quorum, as if it had promised never to vote. This is safe because a
-        member does not vote while it is the leader. When it stops being the leader, it also stops hosting.
+        The lease lasts while a quorum of voters is bound by promises not to vote. The leader always counts itself
+        toward that quorum. This is safe because a member does not vote while it is the leader. When it stops being
+        the leader, it also stops hosting.
         """
         if self._known is None or self._known[0] is not membership:
             self._known = (membership, membership.quorum_value(self._backing))

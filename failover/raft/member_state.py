@@ -20,7 +20,7 @@ from failover.raft.timing import Timing
 
 
 class MemberState:
-    """One member's term, vote, log and promises."""
+    """One member's Raft state: its term, its vote, its log, and how long it has promised not to vote."""
 
     def __init__(
         self,
@@ -66,7 +66,11 @@ class MemberState:
         self.election_round_trip_s = 0.0
         """How long a quorum took to respond in the latest vote or pre-vote that this member won."""
         self.exit_commitment: bytes | None = None
-        """The hash of the secret that a watchdog reveals when this process dies, or None without a watchdog."""
+        """The hash that lets other members verify a report that this process has crashed.
+
+        A separate watchdog process sends the report, which contains the secret that was hashed. The value is None
+        if there is no watchdog.
+        """
         self.crashed_term = Term(0)
         """The latest term whose leader is known to have crashed."""
         self.last_read_number = 0
@@ -84,7 +88,7 @@ class MemberState:
         return membership is not None and self.me in membership.witnesses
 
     def hard_state(self) -> HardState:
-        """Return the state to store on disk: the term, the vote and the limit on promise length."""
+        """Return the state that must survive a restart, apart from the log."""
         return HardState(self.term, self.voted_for, self.promise.ceiling_written_s)
 
     def is_disk_stalled(self, now: float) -> bool:

@@ -34,9 +34,9 @@ class Entry:
 
 @immutable
 class Release:
-    """States that `leader` has stopped hosting in `term` for good.
+    """Declares that `leader` has stopped hosting and will never host again in `term`.
 
-    Voters are then no longer bound by promises not to vote that they made in that term or earlier.
+    A voter may then vote at once, even if it promised in that term or an earlier one to wait.
     """
 
     leader: MemberId
@@ -61,10 +61,10 @@ class VoteRequest:
     last_log_index: LogIndex
     last_log_term: Term
     release: Release | None = None
-    """If set, states that the leader of `release.term` has stopped.
+    """If set, declares that the leader of `release.term` has stopped hosting.
 
-    That leader has transferred leadership, resigned or provably crashed. The receiver may therefore vote at once,
-    even if it had promised that leader not to vote.
+    That leader has transferred leadership, has resigned, or is known to have crashed. The receiver may therefore
+    vote at once, without waiting for its election timeout.
     """
 
 
@@ -80,7 +80,8 @@ class PreVoteResponse:
     retry_after_s: float = 0.0
     """How many seconds the candidate should wait before it asks again.
 
-    This is nonzero if the refusal is temporary: the sender has promised not to vote, or its disk is stalled.
+    The value is nonzero if the refusal is temporary. In that case, either the sender's disk is stalled, or the
+    sender is still bound by its promise to the leader not to vote.
     """
 
 
@@ -261,9 +262,10 @@ class RankingNotice:
 
 @immutable
 class ExitCommitment:
-    """The SHA-256 hash of a secret that the leader's watchdog reveals if the leader's process dies.
+    """A SHA-256 hash that lets followers verify a later report that the leader has crashed.
 
-    Followers keep the hash so that they can verify the watchdog's crash report.
+    A separate watchdog process monitors the leader and holds the secret that was hashed. If the leader's process
+    dies, the watchdog sends that secret to the followers as proof.
     """
 
     term: Term

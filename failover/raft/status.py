@@ -89,6 +89,6 @@ class CoreStatus:
     next_hosts: tuple[MemberId, ...]
     """The voters in the order in which they would campaign if the leader failed."""
     promise_s: float
-    """On the leader, the longest time for which it asks a voter to promise not to vote. Otherwise 0."""
+    """The longest election timeout that the leader asks any voter to use, in seconds. 0 on other members."""
     closing: frozenset[MemberId]
     """On the leader, the members whose last message announced that they are closing."""

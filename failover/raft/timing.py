@@ -88,9 +88,9 @@ class Timing:
     All members must use the same value.
     """
     promise_ceiling_first_s: float = 0.100
-    """The initial limit on how long a new member may promise not to vote.
+    """The longest time that a new member may promise the host not to vote, in seconds.
 
-    The member must store a higher limit on disk before it grants a longer promise.
+    If the host asks for a longer time, the member must first write a higher limit to disk.
     """
     margin_s: float = 0.010
     """A safety margin: the host's server function is canceled this long before its lease expires."""
@@ -169,9 +169,9 @@ class Timing:
     def lease_s(self) -> float:
         """The length of the host's lease, in seconds.
 
-        After sending a heartbeat that a quorum answers, the host may keep running for this long. The value is
-        derived from `promise_s`. On a slow or unreliable network, the host requests longer election timeouts, so
-        the actual lease can be longer.
+        If a quorum answers a heartbeat, the host may keep running for this long after it sent that heartbeat. The
+        value is derived from the election timeout, `promise_s`. On a slow or unreliable network, the host
+        increases the election timeout, so the actual lease can be longer.
         """
         return self.promise_s * LEASE_FRACTION - self.margin_s
 

@@ -138,9 +138,9 @@ def _command_environment(cluster: ClusterFile, local: LocalConfig) -> dict[str, 
     bind, port = local.http
     here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
     here = f"[{here}]" if ":" in here else here
-    # The command's processes inherit `mark` in an environment variable, so that they can be found later. The value
-    # must be unique on this computer, but another cluster might use the same member name. The hash therefore
-    # includes this cluster's secret.
+    # The command's processes inherit `mark` in an environment variable, which is used later to find them. The
+    # value must be unique on this computer, but another cluster might use the same member name. The hash is
+    # therefore keyed with this cluster's secret key.
     mark = blake2s(f"{local.name}/{local.port}".encode(), key=cluster.group.secret[:32])
     return {
         command_supervisor.MARK: mark.hexdigest(),

@@ -46,8 +46,9 @@ class PromiseLength:
     def on_leader_known(self, now: float) -> None:
         """Record that the cluster has a leader again.
 
-        If this member lost its lease less than `Timing.promise_max_s` ago, the outage was only a brief stall. This
-        member then doubles the election timeout that it requests as leader.
+        If this member lost its lease less than `Timing.promise_max_s` ago, the cause was probably a brief network
+        stall. To ride out the next stall, this member doubles the election timeout that it asks followers to use
+        when it is the leader.
         """
         if now - self._lease_lost_at < self._timing.promise_max_s:
             self._backoff.add(2 * self.seconds(0.0, now) - self._timing.promise_s, now)
