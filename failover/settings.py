@@ -113,7 +113,9 @@ class Settings:
                 raise BadSettings(f"{name} must be greater than 0 and at most 86400 seconds, got {value}")
         for name in ("unreliable_peer_bytes_per_s", "unreliable_bytes_per_s"):
             if not 0 <= getattr(self, name) <= BYTES_PER_S_MAX:
-                raise BadSettings(f"{name} must be from 0 to {BYTES_PER_S_MAX}, got {getattr(self, name)}")
+                raise BadSettings(
+                    f"{name} must be from 0 to {BYTES_PER_S_MAX} bytes per second, got {getattr(self, name)}"
+                )
         if not 1 <= self.confirm_within_s <= CONFIRM_WITHIN_MAX_S:
             raise BadSettings(
                 f"confirm_within_s must be from 1 to {CONFIRM_WITHIN_MAX_S:g} seconds, got {self.confirm_within_s}"
@@ -124,7 +126,7 @@ class Settings:
             if not isinstance(getattr(self, name), bool):
                 raise BadSettings(f"{name} must be true or false, got {getattr(self, name)!r}")
         if self.reads not in READS:
-            raise BadSettings(f"reads must be one of {', '.join(READS)}, got {self.reads!r}")
+            raise BadSettings(f"the `reads` setting must be one of {', '.join(READS)}, got {self.reads!r}")
 
     @classmethod
     def wired(cls) -> Settings:

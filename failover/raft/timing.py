@@ -189,8 +189,8 @@ class Timing:
         usable_s = self.lease_s
         if not self.heartbeat_s < usable_s:
             raise BadSettings(
-                f"heartbeat_s must be less than the lease ({usable_s:.4f} s with promise_s = "
-                f"{self.promise_s} and margin_s = {self.margin_s}), got {self.heartbeat_s}"
+                f"heartbeat_s must be less than the lease duration ({usable_s:.4f} s, derived from "
+                f"promise_s = {self.promise_s} and margin_s = {self.margin_s}), got {self.heartbeat_s}"
             )
         for name, bound in (
             ("promise_s", "promise_max_s"),

@@ -116,7 +116,7 @@ def _settings(table: Mapping[str, Any], environment: Mapping[str, str]) -> failo
     for name, value in table.items():
         is_table = isinstance(values.get(name), dict)
         if is_table and not isinstance(value, dict):
-            raise failover.BadSettings(f"{name} must be a table: [settings.{name}]")
+            raise failover.BadSettings(f"{name} must be a table; put its keys under the heading [settings.{name}]")
         values[name] = values[name] | value if is_table else value
     for each in (values, values["timing"]):
         for name, before in list(each.items()):

@@ -123,8 +123,8 @@ class CommandRunner:
             if trio.current_time() >= warn_at:
                 warn_at = math.inf
                 log.warning(
-                    "%s has not started: it needs a lease of at least %g s, but only %.2f s remain; "
-                    "increase the promise_s setting",
+                    "%s has not started: it needs a lease of at least %g s, but the host's lease expires "
+                    "in %.2f s; increase the promise_s setting",
                     self.name,
                     START_LEASE_MIN_S,
                     host.lease_s,
@@ -236,9 +236,9 @@ def check_lease(timing: failover.Timing) -> None:
         lease_fraction = (timing.lease_s + timing.margin_s) / timing.promise_s
         enough_s = (START_LEASE_MIN_S + timing.heartbeat_s + timing.margin_s) / lease_fraction
         raise failover.BadSettings(
-            f"promise_s = {timing.promise_s:g} is too short to run a command: it gives a lease of "
-            f"{timing.lease_s:.2f} s, and a command needs {START_LEASE_MIN_S:g} s to start; "
-            f"set it to at least {math.ceil(enough_s * 100) / 100:g}"
+            f"promise_s = {timing.promise_s:g} is too short to run a command (the host's lease would last "
+            f"{timing.lease_s:.2f} s, but must exceed {START_LEASE_MIN_S:g} s); set promise_s to at least "
+            f"{math.ceil(enough_s * 100) / 100:g}"
         )
 
 

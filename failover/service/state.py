@@ -138,7 +138,7 @@ class ServiceMachine:
         try:
             inner = read_once_untrusted(command[1:])[1] if command[:1] == number(ONCE, 1) else command
             if inner[:1] != number(DICTIONARY, 1):
-                raise failover.MalformedBytes("only dictionary writes may be batched")
+                raise failover.MalformedBytes("a batch can contain only writes to the key-value store")
             return self._apply_untrusted(command, context)
         except failover.MalformedBytes:
             return reply(MALFORMED, context.index)
@@ -202,7 +202,7 @@ def framed(form: bytes, parts: list[Iterator[bytes]]) -> Iterator[bytes]:
 def frames(source: ChunkReader) -> Iterator[bytes]:
     """Yield the chunks of the next snapshot in `source`. The `framed` function defines the format."""
     while size := source.number(4):
-        source.check(size <= _FRAME_SIZE_MAX, "a chunk exceeds the size limit")
+        source.check(size <= _FRAME_SIZE_MAX, f"a snapshot chunk exceeds {_FRAME_SIZE_MAX} bytes")
         yield source.take(size)
 
 

@@ -69,7 +69,9 @@ def read_untrusted(calls: Mapping[str, Call], message: Any) -> tuple[Call, dict[
     kind = message.get("type") if isinstance(message, dict) else None
     call = calls.get(kind) if isinstance(kind, str) else None
     if call is None:
-        raise failover.UsageError(f"a message must be an object whose type is one of {', '.join(calls)}")
+        raise failover.UsageError(
+            f"a message must be a JSON object whose `type` field is one of {', '.join(calls)}"
+        )
     if "id" in message and not is_id(message["id"]):
         raise failover.UsageError(f'field "id" must be an integer from 0 to {ID_MAX}')
     fields = {name: value for name, value in message.items() if name != "type"}

@@ -83,7 +83,8 @@ class Game:
                         continue
                     if self._in_flight >= IN_FLIGHT_MAX:
                         raise failover.UsageError(
-                            f"the limit of {IN_FLIGHT_MAX} messages awaiting a response has been reached"
+                            "too many messages are awaiting a response from the sidecar (the limit is "
+                            f"{IN_FLIGHT_MAX})"
                         )
                 except failover.FailoverError as error:
                     await self.send_error(message, error)

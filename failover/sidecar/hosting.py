@@ -85,7 +85,8 @@ class Hosting:
                         await request.propose()
                     elif log.size >= LOG_SIZE_MAX:
                         request.refuse(
-                            "the command log is full, because the host's game has not provided a snapshot"
+                            "the command log is full; the game on the host must provide a snapshot so "
+                            "that old commands can be discarded"
                         )
                     elif self._decides:
                         self._last += 1
@@ -145,7 +146,8 @@ class Hosting:
         """
         if self.host is None or epoch != epoch_text(self.host.epoch):
             raise failover.NotHost(
-                "this member is not the host, or the message's epoch is out of date; the message had no effect"
+                "the message was ignored: this member is not the host, or `epoch` refers to an earlier "
+                "period as host"
             )
         if number is not None and number not in self._pending:
             raise failover.UsageError(f"request {number} is unknown or has already been decided")

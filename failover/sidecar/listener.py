@@ -101,7 +101,7 @@ class Listener:
                 answer, lambda stream: self._serve_game(stream, WebSocketConnection(stream, socket))
             )
         if self.router is None:
-            return HttpError(503, "the sidecar has not opened a member yet", RETRY_AFTER).response
+            return HttpError(503, "the sidecar has not created or joined a cluster yet", RETRY_AFTER).response
         return await self.router.respond(request)
 
     async def _serve_game(self, stream: trio.abc.Stream, connection: Connection) -> None:
@@ -169,8 +169,8 @@ class _Handshake:
         """
         if protocol != PROTOCOL:
             raise failover.Refused(
-                f"this sidecar uses protocol version {PROTOCOL}, but the client uses version {protocol}; "
-                "update whichever program is older"
+                f"the sidecar uses protocol version {PROTOCOL} and the client uses version {protocol}; "
+                "update the older of the two"
             )
         await self._listener.authenticate(self._game, token, self._hello_scope, decides=decides)
         return {"protocol": PROTOCOL}

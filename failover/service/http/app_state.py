@@ -107,7 +107,9 @@ class AppState:
                 await self.barrier.wait()
             if scope.cancelled_caught:
                 raise HttpError(
-                    503, "no host is available; add ?stale to read this member's local state", RETRY_AFTER
+                    503,
+                    "no host is available; add ?stale to the URL to read this member's possibly outdated copy",
+                    RETRY_AFTER,
                 )
         return self.view
 

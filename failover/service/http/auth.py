@@ -65,7 +65,9 @@ class Auth:
         if access is Access.ANYBODY or self._has_token(request):
             return
         if access is Access.PROVEN and self._token is None:
-            raise HttpError(403, "this endpoint requires a token, but the member was started without one")
+            raise HttpError(
+                403, "this endpoint is disabled, because the server was started without an access token"
+            )
         if access is Access.PROVEN or not self._is_local:
             raise HttpError(401, "missing token; send the header `Authorization: Bearer TOKEN`", CHALLENGE)
         _check_origin(request)

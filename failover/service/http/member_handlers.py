@@ -111,7 +111,7 @@ def _find_member(app: AppState, text: str) -> failover.MemberId:
     ]
     if len(found) != 1:
         problem = "no member has" if not found else "several members have"
-        raise HttpError(404, f"{problem} this name or id; see /status for the list of members")
+        raise HttpError(404, f"{problem} this name or ID; see /status for the list of members")
     return found[0]
 
 

@@ -122,7 +122,7 @@ class Request:
         except ValueError:
             value = float("nan")
         if not minimum <= value <= maximum:
-            raise HttpError(400, f"{name} must be a number from {minimum:g} to {maximum:g}")
+            raise HttpError(400, f"query parameter `{name}` must be a number from {minimum:g} to {maximum:g}")
         return value
 
     def json(self) -> Any:

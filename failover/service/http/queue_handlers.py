@@ -177,8 +177,8 @@ async def _receive_message(app: AppState, request: Request, topic: str, command:
     if request.headers.get(b"idempotency-key"):
         raise HttpError(
             400,
-            "Idempotency-Key cannot be used when receiving a message; to retry safely, receive with "
-            "`POST` and then acknowledge the message",
+            "Idempotency-Key is not supported when receiving a message; for safe retries, use `POST "
+            "/message/{topic}`, which redelivers unacknowledged messages",
         )
     view = await app.read(request)
     while True:
@@ -189,7 +189,9 @@ async def _receive_message(app: AppState, request: Request, topic: str, command:
                 receipt, code, rest = await app.write(command)
             except Full:
                 raise HttpError(
-                    503, f"the limit of {CONSUMERS_MAX} unacknowledged messages has been reached", RETRY_AFTER
+                    503,
+                    f"too many messages are awaiting acknowledgment (the limit is {CONSUMERS_MAX})",
+                    RETRY_AFTER,
                 ) from None
             if code == DONE:
                 return receipt, rest
@@ -206,13 +208,15 @@ async def _receive_message(app: AppState, request: Request, topic: str, command:
 async def _settle(app: AppState, kind: int, path: str) -> Response:
     receipt, _, item = path.partition("-")
     if not all(part.isascii() and part.isdigit() and len(part) < 19 for part in (receipt, item)):
-        raise HttpError(400, "invalid message ID; use the ID from `POST /message/{topic}`, such as 4711-4700")
+        raise HttpError(
+            400, "invalid message ID; use the ID that `POST /message/{topic}` returned, such as 4711-4700"
+        )
     _, code, _ = await app.write(settle(kind, int(receipt), int(item)))
     if code == NOT_HELD:
         raise HttpError(
             409,
-            "this message ID has expired or was already acknowledged or returned; another consumer may "
-            "have received the message since then",
+            "this message was already acknowledged or requeued, or its visibility timeout expired; "
+            "another consumer may have received it",
         )
     return json_response({"success": True})
 

@@ -28,7 +28,7 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Respons
         with trio.fail_after(CONNECT_TIMEOUT_S):
             stream = await trio.open_tcp_stream(*member)
     except (OSError, trio.TooSlowError):
-        raise HttpError(502, "the member is not responding") from None
+        raise HttpError(502, "cannot connect to the member's HTTP server") from None
     answer: Response | Stream | None = None
     try:
         with trio.fail_after(RESPONSE_TIMEOUT_S):
@@ -49,7 +49,7 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Respons
                 answer = await upstream.response()
         return answer
     except (trio.BrokenResourceError, trio.TooSlowError, h11.ProtocolError, ValueError):
-        raise HttpError(502, "the member is not responding") from None
+        raise HttpError(502, "no valid response from the member's HTTP server") from None
     finally:
         if not isinstance(answer, Stream):
             await trio.aclose_forcefully(stream)
@@ -93,7 +93,7 @@ class _Upstream:
         while isinstance(event := await self._next_event(), h11.Data):
             self._body += event.data
             if len(self._body) > RESPONSE_SIZE_MAX:
-                raise ValueError("the response is too large")
+                raise ValueError(f"the member's response exceeds {RESPONSE_SIZE_MAX} bytes")
         kept = tuple((name, headers[name]) for name in RESPONSE_HEADERS if name in headers)
         status = HTTPStatus(self._head.status_code)
         return Response(status, bytes(self._body), headers.get("content-type", TEXT), kept)

@@ -57,7 +57,7 @@ ROUTES = (
         "GET",
         "/ready",
         member.is_ready,
-        "Return 200 if this member knows of a host, and 503 otherwise",
+        "Return 200 if this member knows which member is the host, and 503 otherwise",
         Access.ANYBODY,
     ),
     Route("GET", "/live", member.is_live, "Return 200 if this member is running", Access.ANYBODY),
@@ -74,7 +74,7 @@ ROUTES = (
         "GET",
         "/kv",
         kv.list_values,
-        "List entries in key order, or stream changes as server-sent events",
+        "List key-value pairs in key order; with `watch`, stream changes as server-sent events",
         query=(
             ("prefix", "Return only keys that start with this prefix"),
             ("limit", "Maximum number of entries, from 1 to 1000 (default 100)"),
@@ -124,7 +124,7 @@ ROUTES = (
         "DELETE",
         "/topic/{topic}",
         queue.forget_topic,
-        "Delete a topic; its remaining messages can still be received",
+        "Delete a topic; once its remaining messages are consumed, it is no longer listed and accepts no new ones",
     ),
     Route(
         "PUT",
@@ -156,7 +156,12 @@ ROUTES = (
         queue.return_message,
         "Return a received message to the queue for immediate redelivery",
     ),
-    Route("POST", "/taken/{id}/keep", queue.keep_message, "Restart the visibility timeout of a received message"),
+    Route(
+        "POST",
+        "/taken/{id}/keep",
+        queue.keep_message,
+        "Postpone the redelivery of a received message by restarting its visibility timeout",
+    ),
     Route(
         "POST",
         "/hand-over",
@@ -172,5 +177,11 @@ ROUTES = (
         "Remove a member from the cluster permanently",
         Access.PROVEN,
     ),
-    Route("POST", "/stop", member.stop, "Stop this member, handing over first if it is the host", Access.PROVEN),
+    Route(
+        "POST",
+        "/stop",
+        member.stop,
+        "Stop this member; if it is the host, transfer that role to another member first",
+        Access.PROVEN,
+    ),
 )
