@@ -88,9 +88,10 @@ class ClusterInfo:
     version: int = 1
     """The version of the game rules that is in effect."""
     level: int = FEATURE_LEVEL
-    """The cluster's feature level, which determines the kinds of log record that its members may use.
+    """The version of the log format that the cluster uses, also called its feature level.
 
-    The log never contains a record that needs a higher level.
+    The version determines which kinds of record the log can contain. Members never append a record that needs a
+    newer version.
     """
 
     @classmethod

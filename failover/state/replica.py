@@ -82,13 +82,11 @@ class Replica:
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
         self.only_evictions_since_rotation = False
-        """True if every departure since the shared secrets were last replaced was an eviction.
+        """True if members have departed since the shared secrets last changed, but only by eviction.
 
-        The value is False if there has been no departure.
-
-        In an eviction, the host removes an offline member to make room for a new one. Unlike other departures, an
-        eviction does not make the host replace the secrets. If it did, the secrets would change too often: the
-        secrets in tickets and those known to offline members would soon be obsolete.
+        An eviction is the removal of an offline member to make room for a new one. The host replaces the secrets
+        after every other kind of departure, but not after an eviction. Otherwise, the secrets would change so
+        often that tickets and offline members would soon hold only obsolete secrets.
         """
         self.applied_index = LogIndex(0)
         self._epoch = Epoch(NO_GENERATION, Term(0))
@@ -200,9 +198,9 @@ class Replica:
         self.time_us, self.cluster_info = tables.time_us, tables.cluster_info
         self.client_sessions.load(tables.sessions, with_replies=not self.is_witness)
         self.idempotency_table.load(tables.keys)
-        # Snapshots do not include this flag, so its correct value is unknown. False is the safe choice: at worst,
-        # the host replaces the shared secrets unnecessarily. With True, the host might keep secrets that must be
-        # replaced.
+        # Snapshots do not include this flag, so its correct value is unknown. True would stop the host from
+        # replacing the shared secrets, even if a removed member knows them. False is safe: at worst, the host
+        # replaces the secrets unnecessarily.
         self.only_evictions_since_rotation = False
         self.applied_index, self._cached_digest = index, None
         self.refresh_view()

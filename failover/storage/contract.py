@@ -80,9 +80,9 @@ class Storage(Protocol):
         ...
 
     def found(self, identity: Identity, hard_state: HardState) -> None:
-        """Initialize a new storage with the member's identity and Raft hard state.
+        """Initialize empty storage with the member's identity and Raft hard state.
 
-        The change is durable when this returns. If an identity is already stored, the call fails an assertion.
+        The change is durable when this method returns. Raises AssertionError if an identity is already stored.
         """
         ...
 

@@ -73,14 +73,16 @@ That clock can run 10% slow. In simulation time, the lease can therefore last 0.
 
 
 class PromisesKept:
-    """Checks that members keep their promises not to vote.
+    """Checks that no member votes while it has promised the leader not to.
 
-    A member makes a promise in its response to a heartbeat: for a given period, it will not campaign or vote for a
-    different leader. This checker measures the period from the moment the heartbeat was sent. The leader's lease
-    starts at the same moment.
+    When a member responds to a heartbeat, it promises not to campaign or vote for a different leader for a given
+    period. The leader's lease relies on these promises, and starts when the heartbeat is sent. This checker
+    therefore measures the period from the same moment.
 
-    A promise ends early if the leader, or the leader of a later term, announces that it has stepped down. A
-    promise also ends if the leader crashes and its watchdog process reports the crash.
+    A promise ends early in two cases:
+
+    - The leader, or the leader of a later term, announces that it has stepped down.
+    - The leader crashes, and a helper process (its watchdog) reports the crash to the other members.
     """
 
     def __init__(self) -> None:
@@ -97,10 +99,10 @@ class PromisesKept:
         """Number of votes and vote requests that have passed this check."""
 
     def on_send(self, sender: MemberId, to: MemberId, message: Message, now: float) -> None:
-        """Inspect an outgoing message.
+        """Record an outgoing message, or check that it does not break a promise not to vote.
 
-        Heartbeats, promises not to vote, and announcements that a leader has stepped down are recorded. Votes and
-        vote requests are checked against the recorded promises.
+        This method records heartbeats, the promises in heartbeat responses, and announcements that a leader has
+        stepped down. It checks votes and vote requests against the recorded promises.
         """
         match message:
             case Heartbeat():

@@ -99,8 +99,8 @@ class Observer:
     def ends(self, process: MemberProcess) -> None:
         """Stop observing a process that has exited.
 
-        If the process was the leader, its followers had promised not to vote. Those promises end if the process's
-        watchdog reports a crash.
+        A helper process, the watchdog, may report the exit to the other members. If the exited process was the
+        leader, that report releases its followers from their promises not to vote for another leader.
         """
         self._host_sessions.pop(process, None)
         self._seen.pop(process, None)
