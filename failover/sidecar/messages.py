@@ -156,7 +156,9 @@ class Messages:
 def _encode_body(value: Any, size_max: int) -> bytes:
     text = json_text.encode(value)
     if len(text) > size_max:
-        raise failover.UsageError(f"the body must be at most {size_max} bytes as JSON, got {len(text)}")
+        raise failover.UsageError(
+            f"the JSON encoding of `body` must be at most {size_max} bytes, got {len(text)} bytes"
+        )
     return text
 
 

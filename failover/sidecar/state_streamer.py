@@ -187,7 +187,7 @@ class StateStreamer:
         When the last part arrives, store the snapshot and discard the commands that it includes.
         """
         if self._pending_snapshot is None or self._pending_snapshot[1] != index:
-            raise failover.UsageError(f"no snapshot was requested at index {index}")
+            raise failover.UsageError(f"the sidecar is not waiting for a snapshot at log index {index}")
         self._parts.append(part.encode())
         if sum(map(len, self._parts)) > STATE_SIZE_MAX:
             self._pending_snapshot = None

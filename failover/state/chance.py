@@ -50,7 +50,7 @@ class Chance:
             raise ValueError(f"low must not be greater than high, got low={low} and high={high}")
         count = high - low + 1
         if count > 2**64:
-            raise ValueError("the range must contain at most 2**64 integers")
+            raise ValueError("the range from `low` to `high` must contain at most 2**64 integers")
         usable = 2**64 - 2**64 % count
         while (bits := self._bits()) >= usable:  # rejection sampling avoids modulo bias
             pass

@@ -143,7 +143,7 @@ class Replica:
         with wrap_machine_errors("digest", self.applied_index):
             digest = self.machine.digest()
             if not isinstance(digest, bytes) or len(digest) > DIGEST_SIZE_MAX:
-                raise TypeError(f"digest must return 4 to {DIGEST_SIZE_MAX} bytes, got {digest!r:.80}")
+                raise TypeError(f"`digest` must return 4 to {DIGEST_SIZE_MAX} bytes, got {digest!r:.80}")
             return digest
 
     def cached_digest(self) -> bytes:

@@ -77,7 +77,7 @@ def _read(chunks: Iterator[bytes], held: bytes, size: int) -> bytes:
     while found < size:
         chunk = next(chunks, None)
         if chunk is None:
-            raise MalformedBytes("snapshot is truncated: it ends in the middle of the library's tables")
+            raise MalformedBytes("the snapshot is truncated: its header is incomplete")
         parts.append(chunk)
         found += len(chunk)
     return b"".join(parts)

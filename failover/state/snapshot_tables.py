@@ -103,7 +103,7 @@ def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
         raise MalformedBytes("the cluster metadata in the snapshot is missing or invalid")
     version, level = cluster[VERSION_AT], cluster[LEVEL_AT]
     if not all(type(each) is int and 0 <= each <= VERSION_MAX for each in (version, level)):
-        raise MalformedBytes("the rules version or feature level in the snapshot is invalid")
+        raise MalformedBytes("the snapshot has an invalid game rules version or log format version")
     return version, level
 
 

@@ -41,8 +41,8 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
     oldest = getattr(machine, "oldest_version", newest)
     if type(newest) is not int or type(oldest) is not int or not 1 <= oldest <= newest <= VERSION_MAX:
         raise UsageError(
-            "the state machine's oldest_version and version must be integers with 1 <= oldest_version <= "
-            f"version <= {VERSION_MAX}, got oldest_version={oldest!r} and version={newest!r}"
+            "the state machine's version attributes must be integers with 1 <= oldest_version <= version "
+            f"<= {VERSION_MAX}, got oldest_version={oldest!r} and version={newest!r}"
         )
     return Versions(newest, oldest, level)
 
@@ -166,6 +166,6 @@ def _known(codec: Codec, data: bytes) -> object:
 
 def _too_new(error: UnknownKind) -> WrongVersion:
     return WrongVersion(
-        f"the log contains a record that this program does not support ({error}); update the game (the "
-        "storage file is unchanged)"
+        f"the log contains a record that this program does not support ({error}); update the game to a "
+        "newer version (the storage file was not modified)"
     )

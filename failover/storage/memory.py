@@ -135,7 +135,7 @@ class MemoryStorage:
 
     def _require_newest(self, writer: _MemorySnapshotWriter) -> None:
         if self._writer is not writer:
-            raise StorageFailed("this snapshot was abandoned or superseded by a newer one")
+            raise StorageFailed("cannot write this snapshot: it was abandoned, or a newer snapshot was started")
 
     def _abandon(self, writer: _MemorySnapshotWriter) -> None:
         if self._writer is writer:

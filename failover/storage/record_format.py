@@ -64,7 +64,7 @@ def unseal_untrusted(sealed: object, name: str) -> bytes:
     This function is the inverse of `seal`.
     """
     if not isinstance(sealed, bytes) or len(sealed) < _CHECKSUM.size:
-        raise MalformedBytes(f"record {name} is too short or is not bytes")
+        raise MalformedBytes(f"record {name} is not a byte string, or is too short to contain a checksum")
     record, checksum = sealed[: -_CHECKSUM.size], sealed[-_CHECKSUM.size :]
     if seal(record, name) != record + checksum:
         raise MalformedBytes(f"record {name} has the wrong checksum")

@@ -223,8 +223,8 @@ class SqliteStorage:
         now = location_of(self.path, computer_id, None if recorded is None else recorded.salt)
         if recorded is not None and now.is_copy_of(recorded):
             raise StorageCopied(
-                f"{self.path}: this file is a copy of another storage file on this computer; move it away, "
-                "then join again with a ticket and a new storage file"
+                f"{self.path} is a copy of another storage file on this computer; move the copy elsewhere "
+                "and join again with a ticket and a new storage file"
             )
         if now != recorded:
             with self._transaction():
@@ -235,7 +235,7 @@ class SqliteStorage:
 
     def _connection(self) -> LockedConnection:
         if self._open is None:
-            raise Closed(f"the storage {self.path} is closed")
+            raise Closed(f"the storage file {self.path} is closed")
         return self._open
 
     @contextmanager
@@ -265,8 +265,8 @@ class SqliteStorage:
             is_there = False
         if not is_there:
             raise StorageFailed(
-                f"{self.path}: the file was deleted, moved or replaced while open; put it back, or quit "
-                "and open it at its new location"
+                f"{self.path}: the storage file was deleted, moved or replaced while in use; put the "
+                "original file back, or restart with the file's new path"
             )
 
     @contextmanager
@@ -333,7 +333,9 @@ class SqliteStorage:
         with translate_errors(self.path):
             row = self._connection().execute(query, (number,)).fetchone()
         if row is None or not isinstance(row[0], bytes) or row[1] != crc32(row[0], number & 0xFFFFFFFF):
-            raise corrupt(self.path, f"damaged (snapshot chunk {number} is missing or has the wrong checksum)")
+            raise corrupt(
+                self.path, f"the file is damaged (snapshot chunk {number} is missing or has the wrong checksum)"
+            )
         return row[0]
 
     def _add_chunk(self, writer: _SqliteSnapshotWriter, number: int, data: bytes) -> None:
@@ -376,7 +378,7 @@ class SqliteStorage:
 
     def _require_newest(self, writer: _SqliteSnapshotWriter) -> None:
         if self._writer is not writer:
-            raise StorageFailed("this snapshot was abandoned or superseded by a newer one")
+            raise StorageFailed("cannot write this snapshot: it was abandoned, or a newer snapshot was started")
 
     def _abandon(self, writer: _SqliteSnapshotWriter, chunks: range) -> None:
         if self._writer is writer:

@@ -74,7 +74,7 @@ _PRAGMAS = (
     ("temp_store", "MEMORY"),
 )
 
-_MOVE_AWAY = "move it away and join again with a ticket (the file was not modified)"
+_MOVE_AWAY = "move it elsewhere and join again with a ticket (the file was not modified)"
 
 # SQLite's primary result codes (https://www.sqlite.org/rescode.html), grouped by the exception that they map to.
 _IN_USE = {sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED}
@@ -208,7 +208,7 @@ def check_is_ours(path: Path) -> None:
     file (https://www.sqlite.org/howtocorrupt.html, section 2.2).
     """
     if path.is_dir():
-        raise StorageCorrupt(f"{path} is a directory; give the path of a file inside it")
+        raise StorageCorrupt(f"{path} is a directory; the storage path must name a file")
     if not path.is_file():
         raise StorageCorrupt(f"{path} is not a regular file; choose another path")
     # This library creates files atomically, so it cannot have left an empty file behind.
@@ -283,7 +283,7 @@ def _check_version(path: Path, connection: sqlite3.Connection) -> None:
             f"{path}: the file was written by a newer version of this library (format {version}); update the game"
         )
     if version != FORMAT_VERSION:
-        raise corrupt(path, f"unknown format version {version}")
+        raise corrupt(path, f"the file has an unknown storage format version ({version})")
     tables = {row[0] for row in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
     if tables != {"entry", "chunk", "record"}:
         raise corrupt(path, "the file does not have the expected tables")
@@ -294,9 +294,7 @@ def _create(path: Path) -> None:
     for suffix in ("-wal", "-journal"):
         left_over = path.with_name(path.name + suffix)
         if left_over.exists():  # SQLite would apply this leftover journal to the new file
-            raise corrupt(
-                left_over, f"this SQLite journal file belongs to the storage file {path.name}, which is missing"
-            )
+            raise corrupt(left_over, f"this SQLite journal was left behind by a missing storage file, {path.name}")
     new_directories = [parent for parent in path.parents if not parent.exists()]
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_name(f"{path.name}.{secrets.token_hex(4)}.new")

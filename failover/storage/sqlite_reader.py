@@ -28,7 +28,7 @@ def _report_corruption(path: Path) -> Iterator[None]:
         try:
             yield
         except MalformedBytes as error:
-            raise corrupt(path, f"damaged ({error})") from error
+            raise corrupt(path, f"the file is damaged ({error})") from error
 
 
 def read_record(
@@ -49,7 +49,7 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
         names = set()
         for name, sealed in connection.execute("SELECT name, sealed FROM record").fetchall():
             if not isinstance(name, str) or not (name in _RECORD_NAMES or name.startswith("note/")):
-                raise MalformedBytes("a record has an unknown name")
+                raise MalformedBytes("a row in the `record` table has an unknown name")
             records.unseal_untrusted(sealed, name)
             names.add(name)
         if "identity" in names and "hard_state" not in names:
@@ -59,7 +59,7 @@ def check_records(connection: sqlite3.Connection, path: Path) -> None:
             _, first, count = snapshot
             query = "SELECT count(*) FROM chunk WHERE number BETWEEN ? AND ?"
             if connection.execute(query, (first, first + count - 1)).fetchone()[0] != count:
-                raise MalformedBytes("snapshot chunks are missing")
+                raise MalformedBytes("some chunks of the stored snapshot are missing")
 
 
 def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
@@ -76,7 +76,9 @@ def find_log_range(connection: sqlite3.Connection, path: Path) -> LogRange:
         if first is None:
             first, last = snapshot_index + 1, snapshot_index
         if recorded_first is not None and recorded_first != first:
-            raise MalformedBytes(f"the log starts at index {first}, but should start at index {recorded_first}")
+            raise MalformedBytes(
+                f"the log starts at index {first}, but the recorded first index is {recorded_first}"
+            )
         try:
             return LogRange(first, last, snapshot_index)
         except AssertionError as error:
@@ -98,7 +100,7 @@ def load_entries(
         try:
             entries = tuple(_entries_untrusted(connection, log_range.first))
         except TypeError as error:
-            raise MalformedBytes("a log entry has a value of the wrong type") from error
+            raise MalformedBytes("a stored log entry has a column of the wrong data type") from error
         if log_range.first + len(entries) != log_range.last + 1:
             raise MalformedBytes(
                 f"expected entries {log_range.first} to {log_range.last}, found {len(entries)} entries"
@@ -107,7 +109,8 @@ def load_entries(
             term = entries[meta.last_index - log_range.first].term
             if term != meta.last_term:
                 raise MalformedBytes(
-                    f"the snapshot ends in term {meta.last_term}, but the log has term {term} at that index"
+                    f"the snapshot's last entry has term {meta.last_term}, but the same entry in the log "
+                    f"has term {term}"
                 )
     return entries
 

@@ -71,7 +71,8 @@ class Checked(Generic[View]):
         other = self._copy.apply(command, replace(context))
         if reply != other:
             raise Violation(
-                f"{what} returned {reply!r:.80} on one copy and {other!r:.80} on the other. {DETERMINISM_HINT}"
+                f"the state machine's two copies disagree: {what} returned {reply!r:.80} on one copy and "
+                f"{other!r:.80} on the other. {DETERMINISM_HINT}"
             )
         self._digest = self._machine.digest()
         if self._digest != self._copy.digest():

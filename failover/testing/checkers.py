@@ -54,7 +54,8 @@ class OneHost:
         for other, ends in self._running.items():
             if other != member and ends > now:
                 raise TwoHosts(
-                    f"{member!r} became host at {now:.6f}, but the lease of {other!r} lasts until {ends:.6f}"
+                    f"{member!r} became host at time {now:.6f}, but {other!r} holds the host's lease until "
+                    f"time {ends:.6f}"
                 )
         if term in self._terms:
             raise Violation(f"a second host session started in term {term}")
@@ -67,7 +68,10 @@ class OneHost:
         if member not in self._running:
             return
         if lease_ends > self._running[member] < now:
-            raise Violation(f"{member!r} renewed a lease that had expired at {self._running[member]:.6f}")
+            raise Violation(
+                f"{member!r} renewed its lease, although the lease had already expired at time "
+                f"{self._running[member]:.6f}"
+            )
         for other, ends in self._running.items():
             if other != member and ends > now and lease_ends > now:
                 raise TwoHosts(f"{member!r} and {other!r} both hold a lease at {now:.6f}")
@@ -132,7 +136,8 @@ class OneVotePerTerm:
         voters = {voter for (voter, at), candidate in self._votes.items() if at == term and candidate == member}
         if not quorum_of(membership, voters):
             raise Violation(
-                f"{member!r} won term {term} without a quorum: votes from {sorted(voters)} in {membership}"
+                f"{member!r} won the election for term {term} without a quorum: only {sorted(voters)} "
+                f"voted for it, and the membership is {membership}"
             )
 
     def _record_vote(self, voter: MemberId, term: Term, candidate: MemberId) -> None:
@@ -174,7 +179,10 @@ class OneHistory:
                 self._committed_by.append(self._led)
                 self.membership = entry.membership or self.membership
             else:
-                raise Violation(f"{member!r} applied index {entry.index} before index {len(self.committed) + 1}")
+                raise Violation(
+                    f"{member!r} skipped a log entry: it applied entry {entry.index} before entry "
+                    f"{len(self.committed) + 1}"
+                )
 
     def leads(self, member: MemberId, term: Term, last_index: LogIndex, entries: Iterable[Entry]) -> None:
         """Check that a new leader has every entry that was committed in an earlier term.
@@ -192,8 +200,8 @@ class OneHistory:
         self._led = max(self._led, term)
         if last_index < needed:
             raise Violation(
-                f"the log of {member!r}, leader of term {term}, ends at index {last_index}, but index {needed} "
-                "is committed"
+                f"{member!r}, the leader of term {term}, lacks committed entry {needed}: its log ends at "
+                f"index {last_index}"
             )
         for entry in entries:
             if entry.index <= needed and self.committed[entry.index - 1][0] != entry.term:
@@ -251,5 +259,8 @@ class DurableOnQuorum:
         """
         holding = frozenset(holders)
         if not any(quorum_of(membership, holding) for membership in memberships):
-            raise Violation(f"{member!r} committed index {index}, which is durable only on {sorted(holding)}")
+            raise Violation(
+                f"{member!r} committed entry {index} before a quorum had stored it; the entry is durable only "
+                f"on {sorted(holding)}"
+            )
         self._checked = max(self._checked, index)

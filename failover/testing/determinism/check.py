@@ -162,7 +162,7 @@ def _run(one: WorkerProcess, two: WorkerProcess, stream: _CommandStream, *, rest
     two.reset()
     step = next(stream, None)
     if step is None:
-        raise UsageError("commands must contain at least one command")
+        raise UsageError("the `commands` argument must provide at least one command")
     while step is not None:
         command, context = step
         report.commands += 1
@@ -229,8 +229,8 @@ def _check_interleaved_snapshot(worker: WorkerProcess) -> SnapshotResult:
         )
     if copied.digest_before != copied.digest_after:
         raise Violation(
-            f"the snapshot that started after command {copied.begun_after} is not frozen: later commands "
-            f"changed its contents. It restores to digest {_shown(copied.digest_after)} instead of "
+            f"the snapshot that started after command {copied.begun_after} was changed by later commands: "
+            f"it restores to digest {_shown(copied.digest_after)} instead of "
             f"{_shown(copied.digest_before)}. `snapshot` must capture the state at the time of the call"
         )
     return copied

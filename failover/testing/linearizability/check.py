@@ -129,19 +129,20 @@ def check_order(operations: Iterable[Operation], model: Model) -> None:
     ordered = [each for _, _, each in sorted(order, key=lambda item: item[:2])]
     for each in everything:
         if each.place is None and each.is_certain:
-            raise Violation(
-                f"an acknowledged operation has no place in the order that the cluster reported:\n  {each}"
-            )
+            raise Violation(f"an acknowledged operation has no place in the cluster's execution order:\n  {each}")
         if each.place is not None and not each.may_have_happened:
-            raise Violation(f"a refused operation has a place in the order that the cluster reported:\n  {each}")
+            raise Violation(
+                "a refused operation has a place in the cluster's execution order, so it was executed "
+                f"anyway:\n  {each}"
+            )
     _check_real_time(ordered)
     state: Hashable = model.initial()
     for each in ordered:
         state, reply = model.apply(state, each.asked)
         if each.is_certain and each.reply is not ANY_REPLY and each.reply != reply:
             raise Violation(
-                "this operation received the wrong reply; in the order that the cluster reported, the model "
-                f"replies {_short(reply)}:\n  {each}"
+                "an operation received the wrong reply; when the operations are replayed in the cluster's "
+                f"order, the model replies {_short(reply)}:\n  {each}"
             )
 
 
@@ -168,7 +169,9 @@ def check_exactly_once(operations: Iterable[Operation], effects: Iterable[int]) 
                 f"an operation took effect twice, at positions {positions[number]} and {position}:\n  {each}"
             )
         if not each.may_have_happened:
-            raise Violation(f"a refused operation took effect at position {position}:\n  {each}")
+            raise Violation(
+                f"a refused operation took effect anyway, at position {position} in `effects`:\n  {each}"
+            )
         positions[number] = position
         happened.append(each)
     for each in known.values():

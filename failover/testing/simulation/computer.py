@@ -111,7 +111,10 @@ class Computer:
         assert self.process is None
         self.lives += 1
         self.process = MemberProcess(self)
-        self.world.trace(f"{self} starts, run {self.lives}, clock rate {self.process.clock.rate:g}")
+        self.world.trace(
+            f"{self} starts its process number {self.lives}, whose clock runs at {self.process.clock.rate:g} "
+            "times normal speed"
+        )
         return self.process
 
     def restart(self) -> None:
@@ -174,7 +177,7 @@ class Computer:
             if not isinstance(each, EXPECTED_ERRORS):
                 raise Violation(f"{self} exited with {type(each).__name__}: {each}") from each
             self.world.happened[f"did not open: {type(each).__name__}"] += 1
-        self.world.trace(f"{self} did not open: {error}")
+        self.world.trace(f"the process on {self} failed: {error}")
 
 
 class MemberProcess(Process):

@@ -49,7 +49,9 @@ class OneHostSession:
         if epoch in self._begun:
             raise Violation(f"a second host session started in {epoch}")
         if any(epoch.term <= other.term for other in self._begun if other.generation == epoch.generation):
-            raise Violation(f"a host session in {epoch} started after a session in a later term")
+            raise Violation(
+                f"host sessions are out of order: the session for {epoch} started after a session in a later term"
+            )
         self._begun[epoch] = member
 
     def run(self, tenures: Iterable[tuple[MemberId, Epoch]]) -> None:
@@ -146,8 +148,8 @@ class PromisesKept:
             elif holder.leader != candidate and self._released_term < holder.term < term:
                 raise Violation(
                     f"{member.hex()[:8]} supported candidate {candidate.hex()[:8]} at time {now:.6f}, but "
-                    f"its promise to leader {holder.leader.hex()[:8]} (term {holder.term}) forbids voting "
-                    f"until time {until:.6f}"
+                    f"its promise to the leader of term {holder.term} ({holder.leader.hex()[:8]}) was not "
+                    f"to vote before time {until:.6f}"
                 )
         self.kept += 1
 
@@ -231,11 +233,13 @@ class EventsInOrder:
         match event:
             case BecomeHost():
                 if self._running is not None:
-                    raise Violation(f"{event} was emitted before StopHost for {self._running}")
+                    raise Violation(
+                        f"{event} was emitted while the member was still the host: StopHost for "
+                        f"{self._running} must come first"
+                    )
                 if self._last is not None and event.epoch.term <= self._last.term:
                     raise Violation(
-                        f"{event} was emitted, but its term is not higher than that of the previous epoch, "
-                        f"{self._last}"
+                        f"{event} must have a higher term than the member's previous host session, {self._last}"
                     )
                 self._running = self._last = event.epoch
             case StopHost():
@@ -243,10 +247,14 @@ class EventsInOrder:
                     raise Violation(f"{event} does not match the active epoch {self._running}")
                 if epoch_now is not None:
                     raise Violation(
-                        f"{event} was emitted too early: the methods of the Host object still accept calls"
+                        f"{event} was emitted while the Host object's methods still accept calls; they "
+                        "must be disabled first"
                     )
                 self._running = None
             case Stopped():
                 if self._running is not None:
-                    raise Violation(f"Stopped was emitted before StopHost for {self._running}")
+                    raise Violation(
+                        "the Stopped event was emitted while the member was still the host: StopHost for "
+                        f"{self._running} must come first"
+                    )
                 self._is_over = True

@@ -162,7 +162,7 @@ class Observer:
             or (log.base_index == 0 and log.snapshot_index == 0)
         ):
             raise Violation(
-                "a member's snapshot, applied, commit and last log indexes are out of order: "
+                "a member's log indexes must satisfy snapshot <= applied <= commit <= last, got "
                 f"{process.computer.describe()}"
             )
         if core.role is Role.LEADER:

@@ -158,7 +158,9 @@ class SimulatedDisk:
             or found.snapshot != disk.snapshot
             or [(entry.index, entry.term, entry.command) for entry in found.entries] != entries
         ):
-            raise Violation(f"the storage loaded {found}, but the reference model of the disk contains {disk}")
+            raise Violation(
+                f"the storage loaded different data than was written to it: expected {disk}, got {found}"
+            )
 
 
 class MountedStorage:

@@ -51,7 +51,9 @@ class VirtualTime:
         began = self.now
         while not condition():
             if not self._queue or self._queue[0][0] > began + limit_s:
-                raise NoProgress(f"condition not reached within {limit_s:g} s")
+                raise NoProgress(
+                    f"the awaited condition did not become true within {limit_s:g} s of simulated time"
+                )
             self._step()
         return self.now - began
 
