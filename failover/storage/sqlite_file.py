@@ -115,7 +115,7 @@ def _translate(path: Path, error: sqlite3.Error) -> FailoverError:
         return StorageInUse(f"{path} is open in another process; close it there, or use another file")
     if primary in _FAILED and code != _SHORT_READ:
         return StorageFailed(f"{path}: {_FAILED[primary]} ({error})")
-    return corrupt(path, f"damaged ({error})")
+    return corrupt(path, f"the file is damaged ({error})")
 
 
 class LockedConnection(sqlite3.Connection):
@@ -270,7 +270,7 @@ def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
     if path.stat().st_size <= QUICK_CHECK_SIZE_MAX:
         verdict = connection.execute("PRAGMA quick_check(1)").fetchone()[0]
         if verdict != "ok":
-            raise corrupt(path, f"damaged ({' '.join(verdict.split())})")
+            raise corrupt(path, f"the file is damaged ({' '.join(verdict.split())})")
     # Delete SQLite's shared-memory (-shm) file, which `inspect_storage` can leave behind after a crash. No other
     # connection can be using the -shm file, because this connection holds the exclusive lock.
     retry_if_locked(partial(path.with_name(path.name + "-shm").unlink, missing_ok=True))
