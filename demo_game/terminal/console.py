@@ -265,7 +265,7 @@ class _TerminalPlayer:
             elif isinstance(event, failover.QuorumLost):
                 missing = abbreviate_names(event.missing or ("the others",))
                 self.notify(
-                    f"  Waiting for {missing} to reconnect ({event.reachable} of {event.voters} voting members connected)."
+                    f"  Waiting for {missing} to reconnect ({event.reachable} of {event.voters} voters online)."
                 )
 
     async def read_commands(self) -> None:
