@@ -45,8 +45,10 @@ class MemberStatus:
     successors by these scores.
     """
     versions: Versions
-    """The newest and oldest application versions that the member supports, and its library's feature level
-    (protocol version). For a disconnected member, these are the last values that it reported.
+    """The application versions and the library protocol version that the member supports.
+
+    The application versions are given as a range, from oldest to newest. For a disconnected member, this field
+    holds the last values that the member reported.
     """
     link: LinkStatus | None
     """Network statistics for the link to the member. None for the local member, and for a member that the network
@@ -113,8 +115,8 @@ class Status:
     promise_ms: float
     """The longest election timeout that the leader currently requests from any voter, in milliseconds.
 
-    With each heartbeat, a voter promises not to vote for the requested time. The value is 0 if this member is not
-    the leader.
+    After each heartbeat, a voter promises not to vote for another leader until this timeout has passed. The value
+    is 0 if this member is not the leader.
     """
     timeline: tuple[Change, ...]
     """The most recent host migrations, oldest first."""

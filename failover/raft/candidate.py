@@ -92,10 +92,11 @@ class CandidateRole:
             self.election.send_requests(now)
 
     def reset_timer(self, now: float) -> None:
-        """Schedule the next campaign.
+        """Schedule this member's next attempt to be elected leader.
 
-        The campaign starts after this member's promise not to vote has ended, and after a further delay that
-        depends on the member's rank.
+        After each heartbeat, a member promises not to vote for another leader for some time. The attempt starts
+        once that time and an extra delay have passed. The delay depends on the member's position in the leader's
+        list of preferred successors.
         """
         self._due = max(self._state.promise.until(), now) + self._stagger_s(now)
 
@@ -118,9 +119,10 @@ class CandidateRole:
     def on_pre_vote_request(
         self, candidate: MemberId, request: PreVoteRequest, withheld_until: float, now: float
     ) -> None:
-        """Answer a pre-vote request with whether this member would vote for the candidate.
+        """Answer a pre-vote request, which asks whether this member would vote for the candidate.
 
-        Answering does not change this member's term, its vote or its promise not to vote.
+        Answering does not change this member's term or vote. It also does not cancel this member's promise to the
+        current leader not to vote for another one.
         """
         state, election = self._state, self.election
         # Refuse the pre-vote if the disk is stalled, because this member could not store a real vote in time. The
@@ -170,7 +172,8 @@ class CandidateRole:
     def on_hand_over(self, sender: MemberId, message: HandOver, now: float) -> None:
         """Campaign immediately, because the leader is transferring leadership to this member.
 
-        The message also cancels the promises not to vote that were made to that leader.
+        The voters have promised the old leader not to vote for another leader. The message releases them from that
+        promise.
         """
         state, membership = self._state, self._state.log.membership
         may_host = membership is not None and state.me in membership.voters_that_may_host

@@ -69,16 +69,18 @@ class Core:
         rng: Callable[[], float],
         now: float,
     ) -> None:
-        """Start as a follower from the contents of the storage.
+        """Start as a follower, with the state that was loaded from the storage file.
 
         Args:
             me: this member's id.
             timing: timeouts and limits.
-            hard_state: the stored term and vote, and the stored upper bound on promise length.
-            snapshot: the position of the stored snapshot, from which the state machine has been restored.
+            hard_state: the stored term and vote. It also records the longest time for which this member might have
+                promised not to vote for another leader.
+            snapshot: the log position of the stored snapshot. The state machine has already been restored from
+                that snapshot.
             entries: the stored log.
             rng: returns uniform random numbers in [0, 1).
-            now: seconds on a clock that never goes back and keeps running during suspend.
+            now: the current time in seconds, on a monotonic clock that keeps running during system suspend.
         """
         self._state = MemberState(me, timing, hard_state, snapshot, entries, now)
         self._follower_role = FollowerRole(self._state)
@@ -152,8 +154,8 @@ class Core:
     def leader_contact(self, now: float) -> tuple[float, float]:
         """Return the time of the last contact with a leader, and the current election timeout.
 
-        If this member is the leader, the time of the last contact is `now`. The election timeout is the length of
-        this member's latest promise not to vote.
+        If this member is the leader, the time of the last contact is `now`. The election timeout is the time for
+        which this member most recently promised not to vote for another leader.
         """
         state = self._state
         return state.leader_heard_at if self._leader_role is None else now, state.promise.granted_s
@@ -346,8 +348,9 @@ class Core:
     def advance_leaving(self, now: float, *, is_overdue: bool) -> bool:
         """Take the next step of a graceful shutdown, and return True if this member must not close yet.
 
-        Call this after `set_leaving`. Set `is_overdue` once the shutdown has taken too long. The member then stops
-        waiting for the leader's permission to close, which might never arrive.
+        Call this after `set_leaving`. A follower normally waits until the leader confirms that the follower's vote
+        is not needed. That confirmation might never arrive, so set `is_overdue` once the shutdown has taken too
+        long. The follower then stops waiting, unless it is a voter and `timing.voters_kept` is 1.
         """
         state = self._state
         if self._leader_role is not None:
@@ -380,7 +383,11 @@ class Core:
         self._state.policy.deprioritize(until)
 
     def set_exit_commitment(self, digest: bytes) -> None:
-        """Set the SHA-256 hash of the secret that a watchdog reveals once this process has died."""
+        """Set the SHA-256 hash that peers use to verify a report of this process's death.
+
+        A helper process, the watchdog, sends that report. The report contains a secret, and `digest` is the hash
+        of that secret.
+        """
         self._state.exit_commitment = digest
         if self._leader_role is not None:
             for member in self._leader_role.replication.progress:
@@ -601,9 +608,10 @@ class Core:
         if request.term >= state.term:
             if request.release is not None:
                 state.promise.void(request.release.term)
-            # While this member's promise not to vote lasts, refuse the vote and do not adopt the candidate's term.
-            # Otherwise this member's next response to the leader would carry the higher term. The leader would
-            # then step down, even though its lease is still valid.
+            # This member may have promised the leader not to vote for another leader yet. In that case, refuse the
+            # vote and do not adopt the candidate's term. If this member adopted the higher term, its next response
+            # to the leader would carry that term. The leader would then step down, even though its lease is still
+            # valid.
             retry_after_s = max(0.0, self._vote_withheld_until(now) - now)
             if not retry_after_s:
                 self._observe_term(request.term, now)
@@ -644,9 +652,10 @@ class Core:
             self._candidate_role.on_release(now, crashed=notice.crashed)
 
     def _release(self, notice: ReleaseNotice) -> None:
-        """Cancel this member's promise not to vote, and notify the other members that the leader has stopped.
+        """Handle a notice that the leader has stopped, and forward the notice to the other members.
 
-        The notice is forwarded because some members may have no direct route to the old leader.
+        The notice releases this member from its promise not to vote for another leader. Forwarding is needed
+        because some members might have no direct route to the old leader.
         """
         state = self._state
         state.promise.void(notice.term)

@@ -23,10 +23,12 @@ from failover.raft.core import Core
 from failover.state.cluster_info import ClusterInfo
 
 INACTIVE_MAX = 40
-"""The maximum number of inactive members. An inactive member was evicted while offline, but may return.
+"""The maximum number of inactive members.
 
-There are two reasons for the limit. Every inactive member knows the cluster's secrets, and its addresses and
-cached replies take up space in every snapshot.
+A member becomes inactive when a full cluster gives away its slot while it is offline. It may return later.
+
+There are two reasons for the limit. First, every inactive member knows the cluster's secret keys. Second, each
+inactive member's addresses and cached replies take up space in every snapshot.
 """
 CONNECTED_S = 5.0
 """A member counts as connected for this many seconds after its last message."""

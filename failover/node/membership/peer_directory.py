@@ -85,9 +85,10 @@ class PeerDirectory:
         self._departures = Departures(loop.clock)
         founded = [each for each, founder in self._stored_records.founders.items() if founder == self._id]
         self.started_generation = founded[-1] if founded and founded[-1] != startup.known.generation else None
-        """The generation (branch of the cluster's history) that this member was starting when it crashed, or None.
+        """The branch of the cluster's history that this member was creating when it crashed, or None.
 
-        After such a crash, the new generation is in the log, but not yet in the `NOTE_CLUSTER` metadata record.
+        If a crash interrupts `continue_alone`, the log can already contain the new branch's first entry while the
+        stored metadata (`NOTE_CLUSTER`) still names the old branch.
         """
         if self.started_generation is not None:
             loop.with_peers(lambda peers, _: peers.set_generation(founded[-1]))
@@ -386,7 +387,11 @@ def contact_of(info: MemberInfo) -> Contact:
 
 @mutable
 class StoredRecords:
-    """The members, secrets and generations found in the stored log, including in unapplied entries."""
+    """Information about the cluster that is read directly from the stored log.
+
+    It covers the members, the secret keys and the branches of the cluster's history (generations). Log entries
+    that have not been applied yet are included.
+    """
 
     infos: dict[MemberId, MemberInfo] = field(default_factory=dict)
     """Each member's name, addresses and versions, taken from the log entry that admitted the member."""

@@ -219,8 +219,9 @@ class Generations:
         """
         while True:
             await trio.sleep(ANNOUNCE_INTERVAL_S)
-            # Send nothing while this member is switching to another branch of the history (generation). If this
-            # member started the new branch, the branch's first log entry must be durable before peers learn of it.
+            # Send nothing while this member is switching to another branch of the cluster's history. In
+            # particular, peers must not learn of a branch that this member is creating until the branch's first
+            # log entry is on disk.
             if not self._is_leaving and self._begun is None:
                 self._loop.with_peers(self._announce)
 
@@ -333,11 +334,11 @@ def _key(caller: Caller) -> tuple[MemberId, int, int]:
 
 
 def common_ancestor(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor | None:
-    """Return the newest generation (branch of the history) that is in both lists, or None if there is none.
+    """Return the newest branch of the cluster's history that is in both lists, or None.
 
-    `mine` lists this member's ancestors, and `theirs` lists a peer's ancestors. In the result, `index` is the
-    point where the two histories fork, so the two logs can match at most up to that index. `terms` is copied from
-    the peer's list.
+    `mine` lists the branches (generations) that this member's history descends from. `theirs` is the same list for
+    a peer. The result's `index` is the log index at which the two histories fork, so the two logs can match at
+    most up to that index. The result's `terms` field is copied from the peer's list.
     """
     own = {each.generation: each for each in mine}
     for each in theirs:
