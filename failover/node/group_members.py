@@ -88,15 +88,17 @@ class GroupMembers:
                             nursery.start_soon(self._answer, message, source)
                             if self._may_give_up and self._is_quorum_impossible(message, clock()):
                                 self._give_up(
-                                    "this cluster cannot reach a quorum, because too many of the group's "
-                                    "machines are not members of it"
+                                    "this cluster cannot reach a quorum, because too few of the group's "
+                                    "computers belong to it"
                                 )
                         case NeverHadHost(cluster) if (
                             cluster != self._cluster and self._components.engine.view.leader is not None
                         ):
                             self._channel.send(OtherCluster(self._cluster), source)
                         case OtherCluster(cluster) if cluster != self._cluster and self._has_only_initial_entries:
-                            self._give_up("the other machines created a cluster without this one")
+                            self._give_up(
+                                "the other computers in the group created a cluster without this computer"
+                            )
                         case _:
                             pass
                 if clock() >= prune_at:
@@ -146,7 +148,7 @@ class GroupMembers:
         return now > self._host_deadline and 2 * (len(self._hellos) + 1) > self._channel.group.machines
 
     def _give_up(self, why: str) -> None:
-        self._components.lifecycle.stop(FoundedElsewhere(f"{why}; use a new storage"))
+        self._components.lifecycle.stop(FoundedElsewhere(f"{why}; start again with a new storage file"))
 
     async def _answer(self, hello: Hello, source: Address) -> None:
         """Reply to a `Hello` from a computer that has no cluster yet.

@@ -205,7 +205,9 @@ class Node:
             if lifecycle.error is not None:
                 raise lifecycle.error
             if lifecycle.was_removed:
-                raise NotAdmitted("this member was removed before it received the state; ask for a new ticket")
+                raise NotAdmitted(
+                    "this member was removed before it received the state of the game; ask for a new ticket"
+                )
             lifecycle.check_open()
             with trio.move_on_after(FIRST_STATE_POLL_S):
                 await lifecycle.changed.park()
@@ -213,8 +215,8 @@ class Node:
                 until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
             elif trio.current_time() > until:
                 raise Unreachable(
-                    "this member was admitted, but the state transfer made no progress for "
-                    f"{FIRST_STATE_S:g} s; open this storage again to resume"
+                    "this member was admitted, but its download of the game state stalled for "
+                    f"{FIRST_STATE_S:g} s; open the same storage file again to resume"
                 )
 
     # --- sleep ---

@@ -163,7 +163,10 @@ class OwnShortCode:
                         await sockets.wait_readable()
                     # The ticket's invite was closed, either explicitly or because a member was removed.
                     if not is_good():
-                        log.warning("the short code is no longer valid, because its invite was closed")
+                        log.warning(
+                            "the short code is no longer valid, because its invite was closed, either "
+                            "explicitly or by the removal of a member"
+                        )
                         break
                     # Handle only one datagram per loop iteration. Each datagram may take milliseconds to process,
                     # and the member must be able to send heartbeats in between.
@@ -220,13 +223,13 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
         return seeker.ticket
     if seeker.server_count:
         raise Unreachable(
-            "a different short code is open on this network, but no game accepted this code; check the code "
-            "for typos, or ask for a new one"
+            "a different short code is open on this network, so the code that you entered may be mistyped "
+            "or outdated; check for typos, or ask for a new code"
         )
     raise Unreachable(
         "no game on this network has this short code; check that both computers are on the same network "
-        "and that no firewall blocks UDP, or ask for a new code; if this computer runs a stateful "
-        "firewall, ask for a ticket instead, because such a firewall blocks short codes"
+        "and can exchange UDP, or ask for a new code (if this computer runs a stateful firewall, ask for "
+        "a ticket instead)"
     )
 
 

@@ -183,7 +183,7 @@ class Host(Generic[View]):
         await done.wait()
         if replies[0] is None or not self._session.is_running():
             raise OutcomeUnknown(
-                "this member lost the host role while waiting; the command may or may not be applied"
+                "this member lost the host role while the command was pending; the command might still be applied"
             )
         return replies[0]
 

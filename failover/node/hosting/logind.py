@@ -57,14 +57,17 @@ async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
                         raise OSError("logind is not running")
                     # logind refused the lock that delays sleep. Keep listening anyway: PrepareForSleep still
                     # arrives, and there may be enough time to hand over.
-                    log.debug("cannot delay sleep: %s", fields[HeaderFields.error_name])
+                    log.debug(
+                        "logind refused to let this member delay system suspend: %s",
+                        fields[HeaderFields.error_name],
+                    )
                 elif _is_prepare_for_sleep(message):
                     (will_sleep,) = message.body
                     await on_change(will_sleep)
                     inhibitor.close()
                     if not will_sleep:
                         await bus.send(_INHIBIT)
-    log.debug("the system bus closed the connection; sleep notifications have stopped")
+    log.debug("the D-Bus connection was closed; this member is no longer notified of system suspend")
 
 
 def _is_prepare_for_sleep(message: Message) -> bool:

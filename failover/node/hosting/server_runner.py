@@ -165,7 +165,7 @@ class ServerRunner:
     def _on_failure(self, error: Exception) -> None:
         self._failure = error
         log.error(
-            "the server function failed; giving up the host role, and avoiding the role for a while",
+            "the server function failed; giving up the host role so that another member can take over",
             exc_info=error,
         )
         self._backoff_s = min(2 * self._backoff_s or self._context.settings.serve_back_off_s, BACKOFF_MAX_S)
@@ -215,8 +215,8 @@ class ServerRunner:
         elif session.held and now - session.held[1] > settings.serve_hang_s and not session.held[0].is_answered:
             if not self._has_warned_of_held:  # warn only once, since some requests are meant to take a long time
                 log.warning(
-                    "the server function took a request %g s ago and has neither proposed nor refused it, "
-                    "so its sender is still waiting; call `await request.propose()` or `request.refuse()`",
+                    "the server function took a request %g s ago and has neither proposed nor refused it; "
+                    "call `await request.propose()` or `request.refuse()`",
                     settings.serve_hang_s,
                 )
             self._has_warned_of_held = True

@@ -69,12 +69,12 @@ async def watch_sleep(before_sleep: Callable[[], Awaitable[None]], after_wake: C
             else:
                 after_wake()
         except Exception:
-            log.exception("error while handling a sleep notification")
+            log.exception("error while handling a system suspend or resume notification")
 
     try:
         await _watch(sys.platform, on_change)
     except Exception as error:
-        log.debug("sleep notifications are unavailable: %r", error)
+        log.debug("system suspend notifications are unavailable: %r", error)
     # Notifications have stopped. Report a wake-up now, so that the member does not keep waiting for one.
     await on_change(False)
 

@@ -58,8 +58,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
     command = watchdog_command()
     if command is None:
         log.info(
-            "fast crash detection (the exit notice) is off, because Python is embedded in another program, or "
-            "because the game is packaged as an executable and did not call failover.freeze_support()"
+            "fast crash detection is off: either Python is embedded in another program, or this is a "
+            "packaged game that did not call failover.freeze_support()"
         )
         return
     delay_s = RESTART_DELAY_MIN_S
@@ -81,8 +81,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
             return
         if not context.exit_notice.is_on:
             log.info(
-                "fast crash detection is now off for this member, because the server function accessed "
-                "Host.lease_s"
+                "fast crash detection is now off for this member: the server function read Host.lease_s, "
+                "so no other member may take over before the lease ends"
             )
             return
         log.log(level, "the watchdog process ended unexpectedly; restarting it")

@@ -261,7 +261,9 @@ class MembershipChanges:
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
         if not is_usable(action.info.member):
-            self._session.refuse(caller, "the member id is not a usable public key")
+            self._session.refuse(
+                caller, "the id of the joining member is not a usable public key for the encryption handshake"
+            )
         elif action.info.member in cluster_info.departed:
             self._session.refuse(
                 caller,

@@ -53,7 +53,7 @@ class Invites:
             # this member's list of members might be incomplete just after a restart.
             await self._reads.barrier()
         if in_time.cancelled_caught:
-            raise OutcomeUnknown("timed out waiting for a host; try again")
+            raise OutcomeUnknown("cannot create a ticket, because no host responded in time; try again")
         cluster_info = self._context.replica.cluster_info
         # Prefer the invite from the replicated state, because its expiry time was set by the host's clock.
         if cluster_info is not None:

@@ -33,7 +33,9 @@ class Joiners:
         if cluster_info is not None and joiner in cluster_info.members:
             self._accept(joiner, cluster_info)
         elif not self._context.loop.with_peers(lambda peers, _: peers.holds_invite(joiner, request.invite)):
-            self._send(joiner, JoinRefused("the invite does not match the ticket that was used to connect"))
+            self._send(
+                joiner, JoinRefused("the join request's invite does not match the ticket that was used to connect")
+            )
         elif joiner not in self._pending and len(self._pending) < JOINERS_MAX:
             self._pending.add(joiner)
             self._context.nursery.start_soon(self._forward_to_host, joiner, request)

@@ -340,9 +340,9 @@ class PeerDirectory:
         """
         if self.members and all(self._engine.last_heard(member) is None for member in self.members):
             log.info(
-                "no other member has responded since startup; if the other members are running, open this "
-                "storage with a new ticket; a member needs one if more than %d members left the cluster "
-                "while it was offline",
+                "no other member has responded since startup; if more than %d members left while this "
+                "member was offline, its keys are outdated and you must open this storage with a new "
+                "ticket",
                 SECRETS_MAX - 1,
             )
 

@@ -175,7 +175,9 @@ class Generations:
         self._divergence.clear()
         self._directory.sync()
         log.warning(
-            "this member is continuing alone as generation %s: %s", self._engine.generation.hex()[:6], loss
+            "this member is continuing alone, on a new branch of the cluster's history (generation %s): %s",
+            self._engine.generation.hex()[:6],
+            loss,
         )
         return loss
 
@@ -282,14 +284,14 @@ class Generations:
         met = {member: each for member, each in self._peer_generations.items() if each.generation == generation}
         if not met:
             raise UsageError(
-                "cannot rejoin that generation, because none of its members has been in contact; wait for a "
-                "GenerationMet event"
+                "cannot rejoin that generation (branch of the cluster's history), because this member has "
+                "not met any of its members; wait for a GenerationMet event"
             )
         lineage = tuple(each.generation for each in self._lineage())
         if generation in {*lineage, *self._past_generations}:
             raise Refused(
-                "this member has already belonged to that generation, and a member cannot return to a "
-                "generation that it has left; join as a new member, with a ticket and a new storage file"
+                "cannot return to a branch of the cluster's history: this member has already belonged to "
+                "that generation; join as a new member, with a ticket and a new storage file"
             )
         self._is_leaving = True
         contacts = tuple(map(self._directory.info, met))[:REJOIN_CONTACTS_MAX]
@@ -299,8 +301,8 @@ class Generations:
             Rejoin(generation, self._engine.generation, shared, past_generations, contacts)
         )
         error = Superseded(
-            f"this member stopped in order to rejoin generation {generation.hex()[:6]}; open this storage "
-            "again to finish rejoining"
+            "this member stopped in order to move to another branch of the cluster's history (generation "
+            f"{generation.hex()[:6]}); open the same storage file again to finish rejoining"
         )
         note = partial(self._context.storage.set_note, NOTE_REJOIN, noted)
         self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))

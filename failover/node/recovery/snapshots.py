@@ -506,6 +506,9 @@ def _copy_some(chunks: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) 
     except StorageFailed:
         return None
     except OSError as error:
-        log.warning("cannot copy the snapshot for sending: %s", error.strerror or error)
+        log.warning(
+            "cannot copy the snapshot to a temporary file in order to send it to another member: %s",
+            error.strerror or error,
+        )
         return None
     return min(copied, COPY_BATCH_SIZE)

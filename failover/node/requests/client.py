@@ -179,7 +179,9 @@ class RequestClient:
         elif answer.verdict == Verdict.REFUSED:
             self._resolve(pending, None, Refused(displayed_reason(answer.body.decode("utf-8", "replace"))))
         elif answer.verdict == Verdict.WAITING and pending.is_system:
-            self._resolve(pending, None, Undecided("the host has not decided yet"))
+            self._resolve(
+                pending, None, Undecided("the host has not yet accepted or refused this request; try again")
+            )
         elif answer.verdict == Verdict.MISUSED:
             self._resolve(
                 pending,
@@ -191,7 +193,8 @@ class RequestClient:
                 pending,
                 None,
                 OutcomeUnknown(
-                    "the request is too old for the host to know whether it was applied; check the state"
+                    "the request is too old for the host to know whether it was applied; check the game "
+                    "state before you retry"
                 ),
             )
 
@@ -213,7 +216,9 @@ class RequestClient:
         """Fail all pending requests, and refuse new ones."""
         self._closed = True
         for pending in list(self._pending.values()):
-            error = OutcomeUnknown("this member was closed while waiting; the request may have been applied")
+            error = OutcomeUnknown(
+                "this member was closed while waiting for a reply; the request may have been applied"
+            )
             never = Closed("this member was closed before the request could be sent")
             self._resolve(pending, None, error if pending.asked_term else never)
 

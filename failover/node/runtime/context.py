@@ -50,7 +50,7 @@ class Lifecycle:
     def check_open(self) -> None:
         """Raise `Closed` if the member is closed or has stopped."""
         if self.is_over.is_set():
-            raise Closed("this member is closed or has stopped; the call had no effect") from self.error
+            raise Closed("this member was closed or has stopped running; the call had no effect") from self.error
 
     def stop(self, error: BaseException | None) -> None:
         """Stop the member and emit `Stopped`. `error` is None for a normal shutdown. Repeated calls do nothing."""

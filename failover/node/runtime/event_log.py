@@ -51,7 +51,7 @@ def log_event(event: Event) -> None:
         case StateDiverged(index):
             log.info("two members have different states at entry %d: `apply` is not deterministic", index)
         case GenerationMet():
-            log.info("this cluster's history has forked: found members that are in a different generation")
+            log.info("this cluster's history has forked: found members that are on another branch of the history")
         case Stopped(error) if error is not None:
             is_expected = isinstance(error, Superseded | FoundedElsewhere)
             log.log(logging.INFO if is_expected else logging.ERROR, "this member has stopped: %s", error)

@@ -99,7 +99,8 @@ class HeartbeatThread:
         elif not self._is_ping_answered and waited_s > self._blocked_max_s and not self._has_warned:
             self._has_warned = True
             log.warning(
-                "this member cannot host or respond, because its thread has been blocked for more than %g s: %s",
+                "this member cannot host or respond, because its thread has been blocked for more than %g "
+                "s; current location: %s",
                 self._blocked_max_s,
                 _current_line(self._loop_thread),
             )
