@@ -8,8 +8,10 @@ VERSION = 1
 EXIT_NOTICE_HEADER = bytes([TYPE_EXIT_NOTICE, VERSION, 0, 0])
 """The header of an exit notice, the datagram that reports that a member's process has died.
 
-A separate watchdog process sends the notice. The header is followed by a 32-byte secret, which proves that the
-notice is genuine. The datagram is not encrypted, because only the dead process had the channel keys.
+A separate watchdog process sends the notice. The header is followed by a 32-byte secret. The receiver already has
+a hash of that secret, and so can verify that the notice is genuine.
+
+The datagram is not encrypted, because only the dead process had the encryption keys.
 """
 EXIT_NOTICE_SIZE = len(EXIT_NOTICE_HEADER) + 32
 DATAGRAM_SIZE_MAX = 1152

@@ -156,22 +156,22 @@ class Direction(IntEnum):
     MEMBER = 0
     """From one member to another."""
     TO_HOST = 1
-    """From a member to the server function, the application code that runs on the host.
+    """A message from a member to the server function, the application code that runs on the host.
 
-    The `generation` and `term` fields of the frame specify which host the message is meant for.
+    The frame's `generation` and `term` fields identify the intended host (see `Unreliable`).
     """
     FROM_HOST = 2
-    """The host's server function (its application code) sent the message to a member.
+    """A message to a member from the server function, the application code that runs on the host.
 
-    The frame's `generation` and `term` fields identify that host.
+    The frame's `generation` and `term` fields identify the sending host (see `Unreliable`).
     """
 
 
 class Unreliable(NamedTuple):
     """Carries a best-effort application message, which is never retransmitted.
 
-    `generation` and `term` identify the current host, as far as the sender knows. They are the branch of the
-    cluster's history and the Raft term in which that host was elected.
+    Two fields identify the host that the sender believes to be current. `term` is the Raft term in which that host
+    was elected. `generation` is the ID of the host's branch of the cluster's history.
     """
 
     direction: Direction

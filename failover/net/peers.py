@@ -132,10 +132,10 @@ class Peers:
         A member is added to this list before any message from its new process is added to `inbox`.
         """
         self.exit_notices: list[bytes] = []
-        """The unverified secrets from the exit notices that this member has received.
+        """The secrets from received exit notices, waiting to be verified.
 
-        An exit notice is a datagram that reports that a member's process has died. It carries a secret as proof. A
-        notice could be forged, and only the Raft core can verify its secret.
+        An exit notice is a datagram that reports that a member's process has died. A notice could be forged, so
+        the Raft core checks its secret against a hash that the host sent earlier.
         """
 
     @property
@@ -400,11 +400,11 @@ class Peers:
     ) -> None:
         """Start a handshake with `contact`, a member of the cluster that this process wants to join.
 
-        `invite` is the ID and the secret of the invite in the ticket. Pass None when rejoining after a forced
-        recovery, because rejoining needs no invite.
+        `invite` is the ticket's invite, as `(id, secret)`. Pass None if this member is moving to another branch of
+        the cluster's history, because such a move needs no invite.
 
-        The handshake also needs the ticket's `entry_key`, so `secrets` must already contain that key. A joiner's
-        `secrets` has just one element.
+        The handshake is authenticated with the ticket's `entry_key`, a key that all members share. `self.secrets`
+        must already contain that key. For a new joiner, `self.secrets` contains nothing else.
         """
         peer = self._contacts.get(contact)
         if peer is None:

@@ -117,7 +117,7 @@ class HandshakeInitiator:
         self.deadline = INFINITE
         """When the next handshake attempt is due, or infinity if no handshake is in progress."""
         self.invite: tuple[bytes, bytes] | None = None
-        """The ID and the secret of the invite if this side is a joiner, or else None."""
+        """The invite that this process presents to join a cluster, as `(id, secret)`, or None if it has none."""
 
     @property
     def is_running(self) -> bool:

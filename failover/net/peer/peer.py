@@ -59,9 +59,9 @@ class Peer:
         self.member = member
         self.role = role
         self.is_foreign = False
-        """Whether the peer is in another generation, that is, on another branch of the cluster's history.
+        """Whether the peer is on a different branch of the cluster's history than this member.
 
-        If so, only JOIN frames are accepted from the peer, whatever its role.
+        If so, this member accepts only JOIN frames from the peer, regardless of `role`.
         """
         self.name = ""
         self.replay_filter = HandshakeReplayFilter(context.copy_detector.of(member))

@@ -41,8 +41,10 @@ WAIT_S_MIN = 0.001
 clock and trio's clock could cause a busy loop.
 """
 NOTE_CLUSTER = "cluster"
-"""The key of the metadata record that stores the cluster's last known secrets and member addresses, as an encoded
-`JoinAccepted`. A member needs this record to find the other members after a restart.
+"""The key of the metadata record that stores the cluster's last known secrets and member addresses.
+
+A member needs this record to find the other members after a restart. The value is an encoded `JoinAccepted`
+message.
 """
 NOTE_TICKET = "ticket"
 """The key of the metadata record that identifies the last ticket that this member used.
@@ -113,15 +115,15 @@ class JoinClient:
         """Send the join request to all contacts, and retransmit it until this member is admitted or refused.
 
         Args:
-            contacts: the cluster members to ask. The handshake uses the newest cluster secrets in `self.peers`, so
-                the contacts must accept those secrets.
-            invite: the id and secret of the ticket's invite. A current or former member can pass None.
+            contacts: the cluster members to ask. They must accept the newest cluster secrets in `self.peers`,
+                because the handshake uses those secrets.
+            invite: the ticket's invite, as `(id, secret)`. A current or former member can pass None.
 
         Raises:
             NotAdmitted: the cluster refused the request.
-            StorageCopied: this storage is an outdated copy. A contact has seen this member run with a newer
-                version of the storage.
-            Unreachable: no contact responded, or no decision arrived in time.
+            StorageCopied: this storage is a copy or an old backup. A contact remembers a run of this member that
+                is missing from the storage.
+            Unreachable: no contact responded, or the request was neither granted nor refused in time.
         """
         for contact in contacts:
             self.peers.connect_as_joiner(contact.member, contact.addresses, invite, self._clock())
@@ -216,7 +218,7 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
 
 
 def known_cluster(storage: Storage) -> JoinAccepted | None:
-    """Return the cluster's stored secrets and members, or None if the storage is not in a cluster yet.
+    """Return the stored secrets and members, or None if this member has yet to create or join a cluster.
 
     Raises StorageCorrupt if the stored metadata cannot be decoded.
     """
@@ -234,8 +236,8 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
 def joiner_secrets(ticket: Ticket) -> Secrets:
     """Return the `Secrets` that a joiner uses until it is admitted.
 
-    The only real key in the result is `ticket.entry_key`. The joiner authenticates its handshakes with that key,
-    because members drop unauthenticated handshakes.
+    The result holds the ticket's `entry_key`, which authenticates the joiner's handshakes. Members drop any
+    handshake that is not authenticated. The other fields are placeholders, filled with zeros.
     """
     return Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key))
 

@@ -67,8 +67,8 @@ class Rejoin:
     been: Annotated[tuple[Generation, ...], MaxSize(PAST_GENERATIONS_MAX)]
     """The generations (branches of the cluster's history) that this member has belonged to.
 
-    This member must never return to any of these generations. Each of them still relies on the votes and log
-    entries that this member stored there, but rejoining discards that data.
+    This member must never return to any of them. Their members rely on it to remember the votes and log entries
+    that it stored. It discards that data when it moves to another generation.
     """
     contacts: Annotated[tuple[MemberInfo, ...], MaxSize(REJOIN_CONTACTS_MAX)]
 
@@ -77,7 +77,10 @@ REJOIN_CODEC = Codec({1: Rejoin})
 
 
 def stored_rejoin(storage: Storage) -> Rejoin | None:
-    """Return the plan that `Generations.rejoin` stored, or None if there is no readable plan."""
+    """Return the stored plan to move this member to another branch of the cluster's history.
+
+    `Generations.rejoin` writes the plan. Returns None if there is no plan, or if the plan cannot be decoded.
+    """
     note = storage.get_note(NOTE_REJOIN)
     if not note:
         return None
@@ -106,8 +109,9 @@ async def rejoin(
 
     After either error, the log is unchanged, and the member resumes in its old generation on its next start.
     """
-    # Delete the stored plan, so that it is attempted only once. If the attempt fails, this member resumes in its
-    # old generation and may commit new entries there. A second attempt would discard those entries.
+    # Delete the stored plan, so that the move is attempted only once. If the move fails, this member stays on its
+    # old branch of the history and may commit new entries there. Retrying the move on a later start would discard
+    # those entries.
     storage.set_note(NOTE_REJOIN, b"")
     contacts = [Contact(each.member, each.parsed_addresses(), ()) for each in plan.contacts]
     contacts = [each for each in contacts if each.addresses][:CONTACTS_MAX]

@@ -182,10 +182,9 @@ class StartOptions:
     """The addresses that the application configured, already validated by `argument_checks.check`."""
     versions: Versions
     promise_ceiling_s: float
-    """The initial limit on the length of this member's promises, in seconds.
+    """The initial upper limit, in seconds, on how long this member promises not to vote for a new host.
 
-    A promise is a period in which the member refuses to vote for a new host. This value applies only to new
-    storage. Existing storage keeps the limit that it has recorded.
+    This value applies only to empty storage. Existing storage keeps the limit that it has recorded.
     """
     is_witness: bool
 
@@ -377,9 +376,9 @@ def _open_peers(
     transport: OpenedTransport,
     surroundings: Surroundings,
 ) -> tuple[Peers, int]:
-    """Record a new start of this member, and return its network layer and its incarnation number.
+    """Record in the storage that this member has started, and create the member's network layer.
 
-    The incarnation number identifies this start, and increases every time the storage is opened.
+    Returns the network layer and the incarnation number, a counter that increases every time the member starts.
     """
     known = known_cluster(storage)
     if known is not None:

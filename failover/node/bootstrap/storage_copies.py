@@ -1,11 +1,12 @@
 """Persists the metadata needed to detect storage that was copied or restored from an old backup.
 
-The other members rely on a member to remember its log entries, its votes and its promises not to vote. An outdated
-copy lacks some of that data. A member must never run from a copy, and the library does not try to repair one.
+A member must remember its log entries, its votes, and any promise not to vote for another host. The other members
+rely on that data, and an outdated copy lacks some of it. A member must therefore never run from a copy. The
+library does not try to repair a copy.
 
-Every time a member starts, it takes a higher number, called its incarnation. Each peer remembers the member's
-latest incarnation. An outdated copy has no record of that incarnation, so the mismatch exposes the copy on first
-contact (`net.crypto.copy_detection`).
+Every start of a member has a number, called its incarnation, which is higher than the previous one. Each peer
+remembers the member's latest incarnation. An outdated copy has no record of that incarnation, so the first
+handshake with such a peer exposes the copy (`net.crypto.copy_detection`).
 
 This module stores the peers' latest incarnations, so that they survive a restart of this member. A peer's new
 incarnation is written immediately, before any other data from that peer. The write takes a few milliseconds. If
