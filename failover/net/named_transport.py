@@ -145,8 +145,8 @@ class NamedTransport:
         except Exception:  # treat any failure as a lost datagram, so that it cannot stop the member
             if not self.counters["socket: send raised"]:
                 log.exception(
-                    "the send callback of NamedTransport raised an exception; further ones are counted but "
-                    "not logged"
+                    "the send callback of NamedTransport raised an exception; later exceptions from it "
+                    "will be counted but not logged"
                 )
             self.counters["socket: send raised"] += 1
 

@@ -366,8 +366,8 @@ class Peers:
         encoded = self._context.codec.encode(header)
         if len(encoded) > HEADER_SIZE_MAX or source.size > SNAPSHOT_SIZE_MAX:
             raise ValueError(
-                f"a snapshot must be at most {SNAPSHOT_SIZE_MAX} bytes (got {source.size}), and its header "
-                f"must be at most {HEADER_SIZE_MAX} bytes (got {len(encoded)})"
+                f"the snapshot is too large: its data is {source.size} bytes (limit {SNAPSHOT_SIZE_MAX}) "
+                f"and its header is {len(encoded)} bytes (limit {HEADER_SIZE_MAX})"
             )
         peer = self._members.get(member)
         if peer is None:

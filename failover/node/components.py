@@ -186,8 +186,8 @@ def _restore(replica: Replica, index: LogIndex, storage: Storage) -> None:
         replica.restore(index, storage.read_snapshot())
     except MalformedBytes as error:
         raise StorageCorrupt(
-            f"cannot read the storage's snapshot ({error}), so the storage was left unchanged; join again "
-            "with a ticket and a new storage file"
+            f"cannot read the storage's snapshot ({error}); join again with a ticket and a new storage "
+            "file (the current file was not modified)"
         ) from None
 
 

@@ -167,6 +167,6 @@ def _open_capture(path: Path) -> int:
         log.warning("WRITING ALL OF THIS MEMBER'S TRAFFIC, DECRYPTED, TO %s", name)
         return found
     raise BadSettings(
-        f"cannot create the capture file {path}: that name and all its numbered variants exist; delete some "
-        "old captures"
+        f"cannot create the capture file {path}: the name is taken, and so is every numbered alternative; "
+        "delete some old captures"
     )

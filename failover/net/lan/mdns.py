@@ -139,7 +139,7 @@ class ZeroconfMdns:
             following = self._next(record, networks)
             browser.cancel()
         except Exception as error:  # a failure in zeroconf must not stop the game
-            self._warn_once("LAN discovery was interrupted: %r", error)
+            self._warn_once("LAN discovery is paused because of an error in zeroconf: %r", error)
             return self._next(record, networks)
         finally:
             with suppress(Exception):

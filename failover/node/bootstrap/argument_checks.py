@@ -76,8 +76,8 @@ def _check_addresses(given: Sequence[str]) -> tuple[str, ...]:
     named = [each for each in parsed if isinstance(each, host_names.HostName)]
     if len(parsed) > CONFIGURED_ADDRESSES_MAX or len(named) > host_names.NAMES_MAX:
         raise BadAddress(
-            f"too many addresses: a member may have at most {CONFIGURED_ADDRESSES_MAX} in total, of which "
-            f"at most {host_names.NAMES_MAX} may be host names"
+            f"too many addresses: pass at most {CONFIGURED_ADDRESSES_MAX}, of which at most "
+            f"{host_names.NAMES_MAX} may be host names"
         )
     unfit = next((each for each in parsed if each.port == 0), None)
     if unfit is not None:
@@ -108,7 +108,8 @@ def _check_serve(serve: object) -> None:
     )
     if inspect.isasyncgenfunction(serve):
         raise UsageError(
-            "the server function must not contain `yield`, because an async generator would never run"
+            "the server function must not contain `yield`: that makes it an async generator, which cannot "
+            "be awaited"
         )
 
 
@@ -126,7 +127,7 @@ def _check_machine(machine: StateMachine) -> None:
         machine.apply,
         f"{name}.apply",
         "apply(self, command, context)",
-        "the library passes no other arguments",
+        "the library calls it with exactly these arguments",
         b"",
         None,
     )
@@ -143,7 +144,7 @@ def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str,
     try:
         signature.bind(*arguments)
     except TypeError as error:
-        raise UsageError(f"{name} must be callable as {wanted}: {error}; {hint}") from None
+        raise UsageError(f"{name} must be callable as {wanted} ({error}); {hint}") from None
 
 
 def find_defects(machine: StateMachine) -> Iterator[str]:

@@ -167,8 +167,8 @@ class GroupBootstrap:
         """
         if self._storage.identity() is not None:
             raise FoundedElsewhere(
-                "an earlier attempt to create or join a cluster with this storage was interrupted; use a new "
-                "storage"
+                "an earlier attempt to create or join a cluster was interrupted; start again with a new "
+                "storage file"
             )
         async with open_unwrapping_nursery() as nursery:
             nursery.start_soon(self._channel.keep_resolving)

@@ -207,7 +207,7 @@ def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> Non
         names = ", ".join(repr(name_of(address)) for address in addresses)
         raise Unreachable(
             f"no response from {names} within {UNREACHABLE_AFTER_S:g} s; check that the game is still "
-            "running and that all members use the same kind of transport; otherwise ask for a new ticket "
+            "running, that all members use the same kind of transport, and that the ticket is current "
             f"({_STALE_TICKET_HINT})"
         )
     raise Unreachable(
@@ -228,7 +228,9 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
     try:
         known = WIRE.decode_untrusted(note)
     except MalformedBytes as error:
-        raise StorageCorrupt(f"the storage's cluster metadata is corrupt ({error}); nothing was changed") from None
+        raise StorageCorrupt(
+            f"the storage's cluster metadata is corrupt ({error}); the storage was not modified"
+        ) from None
     assert isinstance(known, JoinAccepted)
     return known
 
@@ -265,6 +267,6 @@ def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) ->
     members = {info.member for info in known.members}
     contacts = tuple(contact for contact in ticket.contacts if contact.member in members)
     if not contacts:
-        log.warning("ignoring the ticket, because none of the members that it lists is known to this member")
+        log.warning("ignoring the ticket because it lists no known member of this cluster")
         return None
     return replace(ticket, contacts=contacts)

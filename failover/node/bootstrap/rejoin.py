@@ -121,15 +121,15 @@ async def rejoin(
         accepted = await join_client.ask(contacts, None)
     except Unreachable as error:
         log.warning(
-            "cannot move this member to generation %s of the cluster (%s); it stays in its current generation",
+            "cannot move to branch %s of the cluster's history (%s); staying on the current branch",
             plan.generation.hex()[:6],
             error,
         )
         return None
     if accepted.generation != plan.generation:
         log.warning(
-            "cannot rejoin generation %s, because its members have moved to another generation; resuming "
-            "the current generation",
+            "cannot move to branch %s of the cluster's history because its members have left it; staying "
+            "on the current branch",
             plan.generation.hex()[:6],
         )
         return None
@@ -164,8 +164,8 @@ def save_unshared_commands(storage: Storage, plan: Rejoin) -> tuple[int, str]:
         return 0, ""
     if not isinstance(path, Path):
         log.warning(
-            "discarding %d commands that the other generation lacks; they cannot be saved, because this "
-            "member has no storage file",
+            "discarding %d commands to move to another branch of the cluster's history; no copy is saved "
+            "because this member has no storage file",
             len(lines),
         )
         return len(lines), ""
@@ -243,5 +243,5 @@ def _write_atomically(path: Path, chunks: Iterable[bytes]) -> None:
         sync_directory(path.parent)
     except OSError as error:
         raise StorageFailed(
-            f"cannot save the commands that only this member has to {path}: {error.strerror}"
+            f"cannot write {path}, the backup of the commands that rejoining would discard: {error.strerror}"
         ) from error

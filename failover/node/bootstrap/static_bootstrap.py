@@ -58,7 +58,8 @@ class StaticBootstrap:
         member = MemberId(public_key(private_key))
         if storage.identity() is not None or member not in {info.member for info in self.members}:
             raise UsageError(
-                "creating a cluster requires an empty storage and the key of one of its initial members"
+                "cannot create the cluster: the storage must be empty, and private_key must belong to one "
+                "of the initial members"
             )
         storage.found(Identity(member, private_key, self.cluster), HardState(Term(0), None, promise_ceiling_s))
         first_state = HardState(self.first_term, None, promise_ceiling_s)

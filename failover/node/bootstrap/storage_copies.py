@@ -50,8 +50,8 @@ def refuse_copy(get_note: GetNote) -> None:
 def storage_copied_error() -> StorageCopied:
     """Return the error that explains that this storage is a copy."""
     return StorageCopied(
-        "this storage is a copy or an old backup: a peer has seen this member use a newer version of the "
-        "storage file; move the file away and join again with a ticket"
+        "this storage is a copy or an old backup: a peer remembers a run of this member that the file has "
+        "no record of; move the file elsewhere and join again with a ticket"
     )
 
 
