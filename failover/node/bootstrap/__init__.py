@@ -11,12 +11,12 @@ The storage takes precedence over the arguments, so a program can pass the same 
     a cluster       new ticket   fetch the current secrets, then resume                join_client
     a rejoin plan   any          join the other generation, then discard the old log   rejoin
     no cluster      ticket       ask the ticket's contacts for admission               join_client
-    no cluster      create=True  write a first log entry with this member as voter     startup
+    no cluster      create=True  create a cluster with this member as its only voter   startup
     no cluster      group        create a cluster together, or obtain a ticket         group_contact
     no cluster      none         raise `StorageMissing`                                startup
 
-A *generation* is one branch of the cluster's history. A *rejoin plan* records that this member is to move to
-another generation.
+A *rejoin plan* is a stored decision to move this member to another branch of the cluster's history. Such a
+branch is called a *generation*.
 
 In the table, the storage "has a cluster" if it holds the metadata record `NOTE_CLUSTER`. A member that creates or
 joins a cluster stores its identity first, and `NOTE_CLUSTER` afterward. If the member crashes between the two
