@@ -132,7 +132,7 @@ def _parse_variable(name: str, text: str, current: object) -> object:
     try:
         value = tomllib.loads(f"value = {text.strip().lower()}")["value"]
     except ValueError:
-        raise failover.BadSettings(
-            f"{ENV_PREFIX}{name.upper()} must be a value such as {current}, got {text[:40]!r}"
-        ) from None
+        kinds: dict[type, str] = {bool: "true or false", int: "an integer"}
+        kind = kinds.get(type(current), "a number")
+        raise failover.BadSettings(f"{ENV_PREFIX}{name.upper()} must be {kind}, got {text[:40]!r}") from None
     return float(value) if type(current) is float and type(value) is int else value
