@@ -125,10 +125,9 @@ class HostChanged(_Event):
 class QuorumLost(_Event):
     """Too few voters are reachable to form a quorum. No command is committed until `QuorumRegained`.
 
-    A member also gets this event when it returns from being offline, if four or more other members left the
-    cluster in the meantime. The cluster replaces its shared secrets every time a member leaves. After four
-    replacements, the other members no longer accept the returning member's secrets. To reconnect, reopen the
-    returning member with a new ticket.
+    This event also occurs if this member was offline while four or more other members left the cluster. Each time
+    a member leaves, the cluster replaces the secret keys that members need in order to connect. After four
+    replacements, this member's keys are no longer accepted. To reconnect, reopen this member with a new ticket.
     """
 
     reachable: int
@@ -166,20 +165,21 @@ class GenerationBegan(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class GenerationMet(_Event):
-    """This member has found a member in another generation (another branch of the cluster's history).
+    """This member has discovered a member that is on another branch of the cluster's history.
 
-    Generations are never merged, so one of the two must be abandoned. If both generations have a host, the players
-    must choose which one to keep. The members of the abandoned generation must then call `Member.rejoin`.
+    Such a branch is called a generation, and starts when a member calls `Member.continue_alone`. Branches are
+    never merged, so one of the two must be abandoned. If both branches have a host, the players must choose which
+    branch to keep. The members on the abandoned branch must then call `Member.rejoin`.
 
-    This member switches to the other generation automatically if all of the following are true:
+    This member switches to the other branch automatically if all of the following are true:
 
     - `Settings.rejoins` is on.
-    - The other generation was forked from this member's generation.
-    - The other generation has a host, and this member has none.
-    - Since the fork, this member has seen no commit and no new leader.
+    - The other branch was forked from this member's branch.
+    - The other branch has a host, and this member's branch has none.
+    - Since the fork, this member has seen no newly committed entry and no new leader.
 
-    To switch, the member stops. It reports a `Stopped` event with the error `Superseded`, and must then be
-    reopened.
+    An automatic switch stops this member, which reports a `Stopped` event with the error `Superseded`. Reopen the
+    member to complete the switch.
     """
 
     member: MemberId
@@ -203,7 +203,7 @@ class Rejoined(_Event):
     left: Generation
     """The id of the generation that this member left. A generation is a branch of the cluster's history."""
     generation: Generation
-    """The id of the generation (branch of the cluster's history) that this member now belongs to."""
+    """The id of the branch of the cluster's history that this member has switched to."""
     kept_entries: int
     """The number of log entries from the abandoned history that the new history does not contain."""
     kept_in: str

@@ -32,7 +32,7 @@ LogIndex = NewType("LogIndex", int)
 """A position in the log, starting at 1; 0 is the position before the first entry."""
 
 SecretKey = NewType("SecretKey", bytes)
-"""One of the 32-byte random secrets that all members of a cluster know."""
+"""A random 32-byte key that all members of a cluster share, and that is used in their handshakes."""
 
 MEMBER_ID_SIZE = 32
 CLUSTER_ID_SIZE = 16

@@ -403,16 +403,16 @@ class Member(Generic[View]):
     def rejoin(self, generation: Generation) -> None:
         """Abandon this member's branch of the cluster's history, and join another branch instead.
 
-        A branch is called a generation, and is created by `continue_alone`. Pass the id that a `GenerationMet`
-        event reported as `generation`. The call cannot be undone.
+        A branch is called a generation, and is created by `continue_alone`. The argument `generation` is the id of
+        the branch to join. Take the id from a `GenerationMet` event. The call cannot be undone.
 
         The member stops with the error `Superseded`. When you reopen its storage file, the member joins the other
-        branch and keeps its member id. If its log has entries that the other branch lacks, they are saved in a
-        separate file next to the storage file. The `Rejoined` event gives the path of the separate file.
+        branch and keeps its member id. Log entries that exist only in the abandoned branch are saved to a new file
+        next to the storage file. The `Rejoined` event gives the new file's path.
 
         Raises:
-            UsageError: This member has not seen any member of that generation.
-            Refused: This member has already left that generation once. It cannot return, because its log has since
+            UsageError: This member has not seen any member of the requested branch.
+            Refused: This member left the requested branch earlier. It cannot return, because its log has since
                 diverged. Join with a new storage file and a ticket instead.
             Closed: This member is closed.
         """

@@ -213,10 +213,11 @@ class JoinAccepted:
     """
 
     secrets: Annotated[tuple[Secrets, ...], MaxSize(SECRETS_MAX)]
-    """The cluster's shared secrets. They are rotated from time to time, and the newest version comes first.
+    """The secret keys that members need in order to connect to each other, newest version first.
 
-    On the network, this field contains only the newest version. A `JoinAccepted` is also saved in the joiner's
-    storage, where the field can contain older versions as well.
+    The cluster creates a new version of the keys when a member leaves. Only the newest version is sent over the
+    network. The joiner also saves this message in its storage file, and the saved copy can contain older versions
+    as well.
     """
     generation: Generation
     members: tuple[MemberInfo, ...]

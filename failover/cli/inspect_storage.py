@@ -30,10 +30,11 @@ _LOCATIONS = {
 def inspect(file: Path) -> None:
     """Show the contents of a storage file.
 
-    The output names the member that FILE belongs to. It also shows that member's known peers, its Raft vote and a
-    summary of its log. No secrets are printed, and FILE is not modified.
+    The output shows which member FILE belongs to, and which other members it knows. It also shows the member's
+    latest vote in a leader election, and a summary of its Raft log. No secrets are printed, and FILE is not
+    modified.
 
-    Close the game that uses FILE before you run this command.
+    If a running game has FILE open, quit the game first.
     """
     try:
         found = inspect_storage(file)

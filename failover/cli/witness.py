@@ -84,17 +84,18 @@ def witness(
     addresses: tuple[str, ...],
     settings_file: BinaryIO | None,
 ) -> None:
-    """Run a witness, so that two-player games survive a crash.
+    """Run a witness, so that a two-player game can continue if one player's computer crashes.
 
-    A witness is a member that votes but does not play. With a witness as the third voter, one player can continue
-    when the other crashes. The witness does not need the game installed, and one process serves up to 64 games.
+    A witness is a member that votes in host elections but does not play. The remaining player and the witness form
+    a majority, so the game can continue. The game does not have to be installed on the witness's computer. One
+    witness process serves up to 64 games.
 
     To join a game, pass its TICKET. You need to do this only once, because the witness resumes all of its games
     after a restart. To add a game while the witness is running, put a file containing the ticket into the
     "tickets" subfolder of --folder.
 
     Other users of this computer can see command-line arguments. To keep tickets secret, use --tickets-from or the
-    FAILOVER_TICKETS variable.
+    FAILOVER_TICKETS environment variable.
 
     Press Ctrl+C to stop. The witness remains a member of each game until a player removes it.
     """

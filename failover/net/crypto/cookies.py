@@ -80,9 +80,10 @@ def xchacha20poly1305(key: bytes, nonce: bytes) -> tuple[ChaCha20Poly1305, bytes
 
 
 def cookie_key(responder_static: bytes, entry_key: bytes) -> bytes:
-    """Derive the key with which a handshake responder encrypts its cookies.
+    """Derive the key that encrypts the cookies that a responder sends during a handshake.
 
-    `entry_key` is a secret that only members and ticket holders know, so outsiders cannot derive the cookie key.
+    `responder_static` is the responder's public key. `entry_key` is a secret that only members and ticket holders
+    know, so outsiders cannot derive the same key.
     """
     return blake2s(b"failover cookie" + responder_static + entry_key).digest()
 

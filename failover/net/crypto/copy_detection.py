@@ -1,19 +1,19 @@
-"""Detects that a member is running from a copy or an old backup of its storage.
+"""Detects that a member was started from a copy or an old backup of its storage file.
 
-Each run of a member's process is called an *incarnation*. A run is identified by two values:
+A run of a member's process, from start to exit, is called an *incarnation*. Two values identify a run:
 
-- A number, which increases with every run. It is based on the stored number and on the system clock. A restored
-  backup can therefore repeat a number if the clock has not advanced.
+- A number, which increases with every run. It is computed from the system clock and from the previous number in
+  the storage file. If a backup is restored and the clock has not advanced, two runs can get the same number.
 - A *seal*, which is a random nonce plus a MAC made with the member's private key. The nonce distinguishes two runs
   that have the same number.
 
 Suppose that member A has completed a handshake with member B, and is later restored from an older backup:
 
 1. B has stored the number and the seal of A's latest run.
-2. In the next handshake, B notices that A's storage has no record of that run. B sends the number and the seal
-   back to A.
-3. A verifies the seal with its own private key. A valid seal proves that A has run from another copy of its
-   storage.
+2. In the next handshake, A reports the number of its previous run, as recorded in the backup. B knows of a later
+   run, so B sends the number and the seal of that later run to A.
+3. A verifies the seal with its own private key. A valid seal proves that the later run took place. A's storage
+   file has no record of the run, so the file must be out of date.
 
 Only A can create its seals, so a malicious B cannot cause a false alarm.
 """
@@ -40,8 +40,8 @@ When the limit is exceeded, the detector forgets the peer whose entry was update
 class SealedIncarnation:
     """Identifies one run of a member's process, from start to exit.
 
-    `seal` is a random nonce plus a MAC that only the member itself can compute. If a peer later sends the value
-    back, the member can use the MAC to verify that the run really took place.
+    `seal` is a random nonce plus a MAC that only the member itself can compute. Peers store this object and can
+    later send it back to the member. A valid MAC then proves to the member that the peer did not invent the run.
     """
 
     incarnation: int
@@ -53,10 +53,10 @@ NO_INCARNATION = SealedIncarnation(0, bytes(SEAL_SIZE))
 
 
 def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> SealedIncarnation:
-    """Create the `SealedIncarnation` that identifies one run of this member's process.
+    """Return an unforgeable identifier for one run of this member's process.
 
-    `incarnation` is the number of the run. The seal consists of `nonce`, followed by a MAC of the number and the
-    nonce. The MAC is made with `private_key`, so no other member can forge it.
+    `incarnation` is a number that increases each time the process starts. The result contains that number,
+    `nonce`, and a MAC of both. The MAC is made with `private_key`, so no other member can forge it.
     """
     packed = incarnation.to_bytes(8, "little") + nonce
     mac = blake2s(packed, key=private_key, person=b"fo run 1", digest_size=MAC_SIZE).digest()
@@ -64,16 +64,16 @@ def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> Seal
 
 
 class CopyDetector:
-    """Detects that a member's storage is a copy or a restored backup.
+    """Detects that a member's storage file is a copy or a restored backup.
 
-    The detector keeps track of runs. A run, also called an incarnation, lasts from the start of a member's process
-    to its exit.
+    A run lasts from the start of a member's process to its exit. Members remember each other's latest runs. If a
+    peer has seen a run that the member's storage file has no record of, the file must be a copy.
 
     Args:
         private_key: This member's private key.
         own: Identifies this member's current run.
-        previous: The number of this member's previous run according to its storage, or 0 if there was none.
-        met: The latest known run of each peer, as loaded from this member's storage.
+        previous: The number of this member's previous run according to its storage file, or 0 if there was none.
+        met: The latest known run of each peer, as loaded from this member's storage file.
         counters: Counts the dropped datagrams, by reason.
     """
 

@@ -76,11 +76,10 @@ class InitiationPayload:
     The initiator saves the number to its storage before it sends any datagram.
     """
     previous_incarnation: int
-    """The value that `incarnation` had when the initiator last ran, as recorded in its storage.
+    """The number of the previous run of the initiator's process, according to its storage file.
 
-    The responder uses this field to detect copied storage. Suppose that it has seen the initiator use a number
-    between `previous_incarnation` and `incarnation`. The initiator's storage has no record of that number, so the
-    storage must be a copy or a restored backup.
+    `incarnation` is the number of the current run. If the responder has seen a run with a number between the two,
+    the initiator's storage file has no record of that run. The file must then be a copy or a restored backup.
     """
     attempt: int
     """A counter that increases with every INITIATION that this process sends, so that replays can be rejected."""
@@ -92,20 +91,22 @@ class InitiationPayload:
     This field is ignored if `invite_id` is set.
     """
     invite_id: bytes
-    """The 16-byte ID of the invite that a joiner is using, or all zeros if the initiator is a member.
+    """The 16-byte ID of the invite with which the initiator wants to join the cluster.
 
-    For a joiner, the invite's secret is the handshake's pre-shared key.
+    The ID is all zeros if the initiator is already a member. Otherwise, the handshake uses the invite's secret as
+    its pre-shared key.
     """
     name: str
     """The initiator's display name, at most 64 bytes of UTF-8."""
     addresses: tuple[Address, ...] = ()
     """Candidate addresses at which the initiator claims to be reachable. They are unverified."""
     seal: bytes = NO_INCARNATION.seal
-    """A random nonce, plus a MAC that the initiator computes over the nonce and `incarnation`.
+    """Unforgeable proof that the initiator's process has run with the number in `incarnation`.
 
-    Only the initiator can verify the MAC, so the responder just stores the value. If the initiator is later
-    started from an old copy of its storage, the responder sends the value back. This proves to the initiator that
-    its storage is out of date. See copy_detection.py.
+    The proof is a random nonce, plus a MAC of the nonce and the number. Only the initiator can verify the MAC, so
+    the responder just stores the proof. If the initiator is later started from an old copy of its storage file,
+    the responder sends the proof back. The initiator then knows that its file is out of date, because the file has
+    no record of that run. See copy_detection.py.
     """
     generation: Generation = NO_GENERATION
     """The ID of the branch of the cluster's history that the initiator is on.
@@ -165,11 +166,10 @@ class ResponsePayload:
 
     incarnation: int
     previous_incarnation: int
-    """The value that `incarnation` had when the responder last ran, as recorded in its storage.
+    """The number of the previous run of the responder's process, according to its storage file.
 
-    The initiator uses this field to detect copied storage. Suppose that it has seen the responder use a number
-    between `previous_incarnation` and `incarnation`. The responder's storage has no record of that number, so the
-    storage must be a copy or a restored backup.
+    `incarnation` is the number of the current run. If the initiator has seen a run with a number between the two,
+    the responder's storage file has no record of that run. The file must then be a copy or a restored backup.
     """
     version: int
     """The protocol version that the responder chose from the range that the initiator supports."""
@@ -179,11 +179,12 @@ class ResponsePayload:
     This tells an initiator behind a NAT its public address.
     """
     seal: bytes = NO_INCARNATION.seal
-    """A random nonce, plus a MAC that the responder computes over the nonce and `incarnation`.
+    """Unforgeable proof that the responder's process has run with the number in `incarnation`.
 
-    Only the responder can verify the MAC, so the initiator just stores the value. If the responder is later
-    started from an old copy of its storage, the initiator sends the value back. This proves to the responder that
-    its storage is out of date. See copy_detection.py.
+    The proof is a random nonce, plus a MAC of the nonce and the number. Only the responder can verify the MAC, so
+    the initiator just stores the proof. If the responder is later started from an old copy of its storage file,
+    the initiator sends the proof back. The responder then knows that its file is out of date, because the file has
+    no record of that run. See copy_detection.py.
     """
     met: SealedIncarnation = NO_INCARNATION
     """Evidence that the initiator's storage is a copy or a backup. Normally empty (`NO_INCARNATION`).
@@ -235,10 +236,10 @@ def prologue(cluster: ClusterId) -> bytes:
 
 
 def mac1_key(receiver_static: bytes, entry_key: bytes) -> bytes:
-    """Derive the key for mac1, the first MAC on handshake datagrams that are sent to `receiver_static`.
+    """Derive the key for mac1, the MAC that lets a receiver drop handshake datagrams from outsiders.
 
-    `receiver_static` is the receiver's public key, and `entry_key` is a secret that only members and ticket
-    holders know.
+    `receiver_static` is the receiver's public key. `entry_key` is a secret that only members and ticket holders
+    know.
     """
     return blake2s(b"failover mac1" + receiver_static + entry_key).digest()
 
@@ -246,9 +247,9 @@ def mac1_key(receiver_static: bytes, entry_key: bytes) -> bytes:
 def body_digest(datagram: bytes) -> bytes:
     """Hash the part of a handshake datagram that precedes its two MACs, mac1 and mac2.
 
-    Both MACs are computed over this short digest rather than over the datagram. This saves work for the receiver,
-    which may have to check mac1 against four versions of the cluster's secrets. The receiver still hashes the full
-    datagram only once.
+    Both MACs are computed over this short digest rather than over the datagram. The receiver might have to try up
+    to four keys for mac1, because the cluster replaces its keys over time. With the digest, the receiver hashes
+    the full datagram only once, rather than once per key.
     """
     return blake2s(datagram[:MAC1_OFFSET]).digest()
 
@@ -283,8 +284,8 @@ def initiation(*, sender_index: int, noise_message: bytes, key: bytes) -> bytes:
 def response(*, sender_index: int, receiver_index: int, noise_message: bytes, key: bytes) -> bytes:
     """Build a RESPONSE datagram.
 
-    `key` is the key for the datagram's first MAC. Derive it by calling `mac1_key` with the initiator's public key,
-    and with the version of the cluster's secret that the INITIATION used.
+    `key` is the key for mac1, the datagram's first MAC. Derive `key` with `mac1_key`, passing the initiator's
+    public key and the same `entry_key` (a shared secret) that the INITIATION used.
     """
     indices = sender_index.to_bytes(4, "little") + receiver_index.to_bytes(4, "little")
     body = bytes([TYPE_RESPONSE, VERSION, 0, 0]) + indices + noise_message

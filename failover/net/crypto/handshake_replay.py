@@ -1,13 +1,13 @@
 """Replay protection for handshake initiations, based on counters rather than on a clock.
 
-Each initiation carries two numbers. The *incarnation* increases whenever the peer's process starts, and the
-*attempt* increases with each initiation. `HandshakeReplayFilter` records the highest numbers from each peer, and
-rejects initiations with lower numbers.
+Each initiation carries two counters. The *incarnation* counter increases whenever the peer's process starts, and
+the *attempt* counter increases with each initiation. `HandshakeReplayFilter` records the highest values from each
+peer, and rejects initiations with lower values.
 
-An initiation alone does not prove that its numbers are genuine. An attacker that has stolen this member's static
-key can forge initiations from any peer (key compromise impersonation). If the filter recorded a very high number
-from a forged initiation, it would lock out the real peer. The filter therefore records the numbers only after the
-peer has completed the handshake, by sending a RESPONSE or a DATA datagram.
+An initiation alone does not prove that its counters are genuine. An attacker that has stolen this member's private
+key can impersonate any peer in an initiation (key compromise impersonation). If the filter recorded a very high
+forged value, it would reject all later initiations from the real peer. The filter therefore records the values
+only after the peer has sent a valid RESPONSE or DATA datagram, which completes the handshake.
 """
 
 from __future__ import annotations
@@ -38,7 +38,11 @@ class HandshakeReplayFilter:
         A process numbers its handshake initiations in increasing order.
         """
         self._before = (0, 0)
-        """The highest `(incarnation, attempt)` counters seen from the peer's previous process."""
+        """The run number of the peer's previous process, and the highest handshake attempt number seen from it.
+
+        An initiation with the same run number and a higher attempt number shows that the previous process is still
+        running.
+        """
         self._accepted: deque[tuple[int, int]] = deque(maxlen=ACCEPTED_MAX)
 
     @property
