@@ -195,8 +195,8 @@ class MachineFailed(FailoverError):
 
     def __init__(self, method: str, index: int, message: str) -> None:
         super().__init__(
-            f"{method} raised at log index {index}: {message}; fix the state machine, then reopen the same "
-            "storage file to resume"
+            f"the state machine's {method} raised at log index {index}: {message}; fix the bug and reopen "
+            "the storage file to resume"
         )
         self.method = method
         self.index = index

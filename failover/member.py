@@ -358,7 +358,9 @@ class Member(Generic[View]):
         if leader != self.id:
             loop.send(leader, AskHandOver(to))
         elif not loop.command(lambda core, now: core.hand_over(to, now)):
-            raise NotHost("cannot hand over: no other voter that can host is reachable")
+            raise NotHost(
+                "cannot hand over: no suitable new host; it must be a reachable voter that is able to host"
+            )
 
     def loss(self) -> Loss:
         """Report which commands `continue_alone` would lose if you called it now.

@@ -134,8 +134,8 @@ class MemberThread(Generic[View]):
             return
         if is_in_asyncio():
             log.error(
-                "the server function has not exited after %g s; it may be waiting for the asyncio loop that "
-                "close() is blocking",
+                "the server function has not exited after %g s; possible deadlock: close() is blocking an "
+                "asyncio loop that the function might need",
                 CLOSE_TIMEOUT_S,
             )
             return
@@ -165,7 +165,7 @@ class MemberThread(Generic[View]):
     def _run(self) -> None:
         try:
             trio.run(self._main)
-            error: BaseException = Closed("this member was closed while it was being opened")
+            error: BaseException = Closed("this member was closed before it finished starting")
         except BaseException as raised:
             if self._opened.done():
                 raise

@@ -154,7 +154,7 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
         if name != "present":
             # Always write JSON as UTF-8, regardless of the pipe's code page.
             click.echo(json.dumps(data, ensure_ascii=False).encode("utf-8", "backslashreplace"))
-    raise click.ClickException("the member closed the connection")
+    raise click.ClickException("stopped watching: the cluster member closed the HTTP connection")
 
 
 @click.command("hand-over")
@@ -182,7 +182,7 @@ def remove(file: Path, at: str | None, machine: str) -> None:
     found = [each["member"] for each in members if machine in (each["name"], each["member"])]
     if len(found) != 1:
         raise click.ClickException(
-            f"expected one member named {machine}, found {len(found)}; use an ID from `failover status --json`"
+            f"{len(found)} members have the name or ID {machine}; pass a member ID from `failover status --json`"
         )
     client.fetch("POST", f"/members/{found[0]}/remove", b"")
 
@@ -190,7 +190,7 @@ def remove(file: Path, at: str | None, machine: str) -> None:
 @click.command()
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @click.argument("members", metavar="[HOST:PORT]...", nargs=-1)
-@click.option("--port", default=7709, show_default=True, help="Port for the monitoring page.")
+@click.option("--port", default=7709, show_default=True, help="Local port on which to serve the web page.")
 def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
     """Serve a web page that shows all members of the cluster in FILE.
 

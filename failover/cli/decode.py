@@ -26,7 +26,7 @@ HEX_SHOWN_MAX = 64
 @click.option(
     "--keys",
     type=click.File("r", encoding="utf-8-sig"),
-    help="The game's key log, used to decrypt encrypted datagrams.",
+    help="Decrypt datagrams with the keys in this file. The game writes the file if FAILOVER_KEY_LOG is set.",
 )
 @click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON object per line, without truncating long values."

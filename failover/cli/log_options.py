@@ -28,8 +28,8 @@ def log_options(command: _F) -> _F:
         click.option(
             "--log-file",
             type=click.Path(dir_okay=False, path_type=Path),
-            help="Write the log to this file. A new file is started every 10 MB, and the latest five are kept. "
-            " [default: standard error]",
+            help="Write the log to this file. The file is rotated at 10 MB, and four older files are kept.  "
+            "[default: standard error]",
         ),
         click.option("--log-level", type=click.Choice(list(LEVELS)), default="info", show_default=True),
     ):

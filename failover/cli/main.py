@@ -67,7 +67,9 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
     @click.argument("arguments", nargs=-1)
     def report_missing(arguments: tuple[str, ...]) -> None:
         """Requires the `service` extra: pip install 'failover[service]'."""
-        raise click.ClickException(f"{missing} is not installed: pip install 'failover[service]'")
+        raise click.ClickException(
+            f"this command needs the package {missing}; run: pip install 'failover[service]'"
+        )
 
     return report_missing
 

@@ -63,7 +63,11 @@ def _write_client(language: str, output: Path | None) -> None:
 
 
 @click.command()
-@click.option("--create", is_flag=True, help="Create a new game unless the storage file already has one.")
+@click.option(
+    "--create",
+    is_flag=True,
+    help="Create a new game. If the storage file already contains a game, resume that game instead.",
+)
 @click.option("--found", is_flag=True, hidden=True)  # the name of --create in earlier releases
 @click.option(
     "--ticket",
@@ -108,7 +112,7 @@ def _write_client(language: str, output: Path | None) -> None:
     "--port",
     type=click.IntRange(0, 65_535),
     default=0,
-    help="TCP port that the game connects to.  [default: any free port]",
+    help="TCP port on which the sidecar listens for your game's connection.  [default: any free port]",
 )
 @click.option(
     "--ready-file",

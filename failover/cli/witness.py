@@ -72,7 +72,7 @@ def _ports(context: click.Context, option: click.Parameter, given: str | None) -
     "--settings",
     "settings_file",
     type=click.File("rb"),
-    help="A TOML file with the same library settings as the players use.",
+    help="A TOML file of failover settings. Use the same settings as the players.",
 )
 def witness(
     tickets: tuple[str, ...],
@@ -123,7 +123,7 @@ def witness(
         was_signaled = trio.run(_serve, server, given)
     if not was_signaled:
         raise click.ClickException(
-            "no games to witness: none of the tickets worked, and the folder has no stored games"
+            "no games to witness: no game could be joined with a ticket, and there is no stored game to resume"
         )
 
 

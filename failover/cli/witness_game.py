@@ -158,7 +158,7 @@ class WitnessedGame:
             old = self._path.with_suffix(REMOVED)
             with suppress(OSError):
                 self._path.replace(old)
-            self._log.write(f"this witness was removed from the game; {old.name} can be deleted")
+            self._log.write(f"this witness was removed from the game; you can delete its storage file, {old.name}")
         return was_removed
 
     @contextmanager
@@ -192,7 +192,9 @@ class WitnessedGame:
                 transport = failover.UdpTransport(self._options.bind, port)
                 storage.set_note(NOTE_PORT, b"%d" % port)
                 return transport
-        raise PortInUse(f"all ports from {ports[0]} to {ports[-1]} are in use; give --ports a larger range")
+        raise PortInUse(
+            f"all ports from {ports[0]} to {ports[-1]} are in use; specify a larger range with --ports"
+        )
 
     def _report_ticket_result(self, succeeded: bool) -> None:
         ticket, self._ticket = self._ticket, None

@@ -82,9 +82,9 @@ class Codec:
     def __init__(self, kinds: Mapping[int, type]) -> None:
         self.kinds: Mapping[int, type] = dict(kinds)
         if len(set(kinds.values())) != len(kinds):
-            raise ValueError("each class must have exactly one kind number")
+            raise ValueError("a message class is registered under more than one type number")
         if not all(0 < kind <= KIND_MAX for kind in kinds):
-            raise ValueError(f"kind numbers must be from 1 to {KIND_MAX}")
+            raise ValueError(f"message type numbers must be from 1 to {KIND_MAX}")
         # Compile each class's encoder and decoder on first use. Compiling them all here would account for a tenth
         # of a member's startup time.
         encoders = {cls: partial(compiler.encoder_of, cls, kind) for kind, cls in kinds.items()}
@@ -128,7 +128,9 @@ class Codec:
 
     def _from_array(self, array: Any) -> object:
         if type(array) is not list or not array or type(array[0]) is not int:
-            raise MalformedBytes("message must be an array that starts with its kind number")
+            raise MalformedBytes(
+                "a message must be a CBOR array whose first element is an integer (the message type)"
+            )
         decode = self._decoders.get(array[0])
         if decode is None:
             raise UnknownKind(f"kind {array[0]}")

@@ -60,7 +60,7 @@ class Listeners:
             try:
                 listener()
             except Exception:  # a listener's error (for example, from a closed window) must not stop the member
-                log.exception("a state change listener raised an exception")
+                log.exception("a callback that listens for state changes raised an exception")
 
     @contextmanager
     def listening(self, callback: Callable[[], None]) -> Iterator[None]:

@@ -33,7 +33,8 @@ class ChunkReader:
         self._data = b""
         self._at = 0
         self.check(
-            self.take(len(form)) == form, "it was written by another kind of state machine, or in another format"
+            self.take(len(form)) == form,
+            "it was written by a different type of state machine, or in an unsupported format version",
         )
 
     def take(self, size: int) -> bytes:

@@ -49,7 +49,7 @@ class Reads(Generic[K, V]):
     def __init__(self, member: failover.Member | failover.MemberThread) -> None:
         if not isinstance(member.state, DictionaryView):
             raise failover.UsageError(
-                "cannot use this member as a dictionary; pass a DictionaryMachine when you open the member"
+                "this member's state machine is not a DictionaryMachine; pass one when you open the member"
             )
         self._source = member
 
@@ -205,10 +205,15 @@ class Dictionary(Reads[K, V]):
             )
         body = command.encode()
         if len(body) > COMMAND_SIZE_MAX:
-            raise failover.UsageError(f"a transaction must be at most {COMMAND_SIZE_MAX} bytes, got {len(body)}")
+            raise failover.UsageError(
+                f"an encoded transaction must be at most {COMMAND_SIZE_MAX} bytes, got {len(body)} bytes"
+            )
         code, index, _ = read_reply(await self.member.request(body, timeout_s))
         if code == FULL:
-            raise Full("the dictionary is full; delete some keys, or create the cluster with a larger size_max")
+            raise Full(
+                "the dictionary is full; delete some keys, or create the cluster with a larger "
+                "DictionaryMachine(size_max=...)"
+            )
         assert code in (DONE, UNMET)
         await wait_for_index(self.member, self.view.hub, lambda: self.view.index, index)
         return code == DONE

@@ -165,7 +165,8 @@ class _BackgroundCall(Generic[T]):
         # `with` block. Store an error for such a caller to raise.
         except trio.Cancelled:
             self._error = failover.Closed(
-                "the queue was closed during the call; any items that this process held will be redelivered"
+                "the queue was closed during the call; items that this process has not acknowledged will "
+                "be redelivered"
             )
             raise
         finally:
@@ -283,7 +284,7 @@ class Queue:
                 code, index, rest = await self._request(encode(queue_machine.TAKE, consumer, coded))
             except failover.OutcomeUnknown:
                 raise failover.Closed(
-                    "this member is closed; any items that it held will be redelivered"
+                    "this member is closed; queue items that it has not acknowledged will be redelivered"
                 ) from None
             if code == NO_CONSUMER:
                 self._clear_registration(consumer)
@@ -316,7 +317,9 @@ class Queue:
     async def _settle(self, kind: int, consumer: bytes, item: int) -> None:
         code, index, _ = await self._request(encode(kind, consumer, number(item)))
         if code == NOT_HELD:
-            raise NotHeld(f"this process no longer holds item {item}")
+            raise NotHeld(
+                f"item {item} is no longer reserved for this process; another consumer might have received it"
+            )
         await self._wait_applied(index)
 
     async def _wait_applied(self, index: int) -> None:
@@ -351,7 +354,7 @@ class Queue:
 
     def _check(self) -> None:
         if self._is_closed:
-            raise failover.Closed("this queue is closed; open it again")
+            raise failover.Closed("this queue is closed and cannot be reused; open a new one")
 
     def _clear_registration(self, consumer: bytes) -> None:
         if self._consumer == consumer:
@@ -470,12 +473,16 @@ async def use_queue(member: failover.Member, *, hold_s: float = HOLD_S) -> Async
     view = member.state
     if not isinstance(view, QueueView):
         raise failover.UsageError(
-            "cannot use this member as a queue; pass a QueueMachine when you open the member"
+            "this member's state machine is not a QueueMachine; pass one when you open the member"
         )
     if not queue_machine.HOLD_MIN_S <= hold_s <= queue_machine.HOLD_MAX_S:
-        raise failover.UsageError(f"hold_s must be between 1 and 3600 seconds, got {hold_s}")
+        raise failover.UsageError(
+            f"hold_s (the visibility timeout) must be between 1 and 3600 seconds, got {hold_s}"
+        )
     if view.hub.is_used:
-        raise failover.UsageError("this member already has an open Queue; share it among your tasks")
+        raise failover.UsageError(
+            "this member already has an open Queue; reuse that Queue instead of opening another"
+        )
     view.hub.is_used = True
     try:
         async with open_unwrapping_nursery() as nursery:

@@ -84,7 +84,7 @@ class QueueMachine:
         try:
             kind = reader.number_untrusted(1)
             if kind not in self._kinds:
-                raise failover.MalformedBytes("unknown command kind")
+                raise failover.MalformedBytes("the queue command has an unknown type")
             return self._kinds[kind](reader, context.sender or b"")
         # Each handler parses the whole command before acting on it, so a malformed command has no effect.
         except failover.MalformedBytes:

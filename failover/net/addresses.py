@@ -58,7 +58,7 @@ def parse(text: str) -> Address:
         return Address(str(ipaddress.ip_address(host[1:-1] if bracketed else host)), int(port_text))
     except ValueError:
         raise BadAddress(
-            f"invalid address {_quote(text)}: the part before the port must be an IP address"
+            f"invalid address {_quote(text)}: the host must be a numeric IPv4 or IPv6 address"
         ) from None
 
 

@@ -179,7 +179,7 @@ class Initiator:
         Raises MalformedBytes if the message is invalid.
         """
         if len(message) < KEY_SIZE + TAG_SIZE:
-            raise MalformedBytes("response too short")
+            raise MalformedBytes("the handshake response is too short")
         ephemeral = message[:KEY_SIZE]
         state = self._state.mix_ephemeral(ephemeral)
         state = state.mix_key(_exchange(self._ephemeral, ephemeral))
@@ -198,7 +198,7 @@ class Responder:
 
     def __init__(self, *, static: bytes, prologue: bytes, message: bytes) -> None:
         if len(message) < KEY_SIZE + KEY_SIZE + TAG_SIZE + TAG_SIZE:
-            raise MalformedBytes("initiation too short")
+            raise MalformedBytes("the handshake initiation is too short")
         ephemeral, sealed_static = message[:32], message[32:80]
         state = Symmetric.start(prologue, public_key(static)).mix_ephemeral(ephemeral)
         state = state.mix_key(_exchange(static, ephemeral))
