@@ -29,7 +29,7 @@ PHASE_TITLES = {
     "lease": "waiting for the lease",
     "apply": "first request",
 }
-COLOURS = {"memory": "#2f7f6f", "SQLite": "#d9822b", "the host": "#2f7f6f", "a follower": "#7b5ea7"}
+COLOURS = {"the host": "#2f7f6f", "a follower": "#7b5ea7"}
 GOALS_MS = {"p50": 30, "p99": 130, "worst": 300}
 
 Rows = dict[str, dict[str, Any]]
@@ -56,23 +56,6 @@ def failovers(rows: Rows) -> plt.Figure:
     return figure
 
 
-def commits(rows: Rows) -> plt.Figure:
-    """Draw the cumulative distribution of commit latency, with the floor for comparison."""
-    figure, plot = plt.subplots(figsize=(9, 3.4), layout="constrained")
-    for storage in STORAGES:
-        row = rows[f"commit, one at a time, {storage}, p50"]
-        took = sorted(row["samples"])
-        shares = [(number + 1) / len(took) * 100 for number in range(len(took))]
-        plot.plot(took, shares, color=COLOURS[storage], label=storage)
-        plot.axvline(row["floor"], color=COLOURS[storage], linestyle=":", label=f"{storage}: floor, p50")
-    plot.set_xlim(left=0)
-    plot.xaxis.set_major_formatter("{x:,.0f}")
-    plot.set_xlabel("microseconds from host.commit to its reply")
-    plot.set_ylabel("cumulative % of commits")
-    plot.legend(frameon=False)
-    return figure
-
-
 def memory(rows: Rows) -> plt.Figure:
     """Draw resident memory against the number of commits."""
     figure, plot = plt.subplots(figsize=(9, 3.0), layout="constrained")
@@ -88,7 +71,7 @@ def memory(rows: Rows) -> plt.Figure:
     return figure
 
 
-CHARTS = {"failovers": failovers, "commits": commits, "memory": memory}
+CHARTS = {"failovers": failovers, "memory": memory}
 
 
 def read(files: Sequence[Path]) -> Rows:
