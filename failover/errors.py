@@ -162,7 +162,8 @@ class StorageInUse(FailoverError):
 
 
 class StorageCorrupt(FailoverError):
-    """The storage file is damaged or was not written by this library. It is left unmodified."""
+    """The storage file is damaged or was not written by this library. It is left unmodified. The message usually
+    names the file and a remedy."""
 
 
 class StorageCopied(FailoverError):
@@ -173,7 +174,7 @@ class StorageCopied(FailoverError):
     and reports the error in its `Stopped` event. After the copy is detected, this member sends no messages and
     commits no commands.
 
-    Move the file away, and join again with a new file and a ticket.
+    Move the file elsewhere, and join again with a new file and a ticket.
     """
 
 

@@ -346,7 +346,8 @@ class Member(Generic[View]):
         that takes longer, the host abandons the leadership transfer.
 
         Args:
-            to: The member that should become the host. Defaults to the most up-to-date member.
+            to: The member that should become the host. Defaults to the fittest voter whose log is nearly up to
+                date.
 
         Raises:
             NotHost: There is no host, or no other member can take over. The call had no effect.

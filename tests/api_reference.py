@@ -376,6 +376,8 @@ def _default(item: griffe.Attribute) -> str:
     value, module = str(item.value), item.module
     if not {"instance-attribute", "class-attribute"} <= item.labels or "init=False" in value:
         return ""
+    if made := re.fullmatch(r"field\(default_factory=lambda: (.+)\)", value):
+        return made[1]
     if value.startswith("field(") and "default" not in value:
         return ""
     if made := re.fullmatch(r"field\(default_factory=(\w+)\)", value):

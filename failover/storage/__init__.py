@@ -13,17 +13,17 @@ The application's state is stored only as a snapshot. A restarted member restore
 later entries again.
 
 Raft is safe only if a member never forgets a vote or an acknowledged entry. Every call that changes the storage is
-therefore atomic and syncs to disk before it returns. The member sends its acknowledgment only after the call has
-returned.
+therefore atomic and syncs to disk before it returns. The only exceptions are the calls that write or discard an
+unfinished snapshot. The member sends its acknowledgment only after the call has returned.
 
 A snapshot is too large for one transaction, so its chunks are written separately. The new snapshot then takes
 effect atomically in `SnapshotWriter.finish`. Compaction may remove only entries that a finished snapshot covers.
 
-After a crash or power failure, the file reflects every call that returned. A call that was in progress has taken
-effect either completely or not at all. SQLite recovers its write-ahead log when the file is opened. If a snapshot
-was unfinished, `load` deletes its chunks and the previous snapshot stays in effect. Compacted entries that are
-still in the file are ignored, and later writes delete them. A new file is built under a temporary name, so it
-never appears half initialized.
+After a crash or power failure, the file reflects every call that returned, apart from the chunks of an unfinished
+snapshot. A call that was in progress has taken effect either completely or not at all. SQLite recovers its
+write-ahead log when the file is opened. If a snapshot was unfinished, `load` deletes its chunks and the previous
+snapshot stays in effect. Compacted entries that are still in the file are ignored, and later writes delete them. A
+new file is built under a temporary name, so it never appears half initialized.
 
 Every row has a checksum. A damaged file raises `StorageCorrupt` and is never repaired, because dropping the
 damaged part could drop an acknowledged vote or entry. A copy or an old backup can also lack such a vote or entry,

@@ -46,7 +46,7 @@ async def test_one_witness_process_serves_twenty_games_and_isolates_their_failur
         with trio.fail_after(DEADLINE_S):
             while is_witnessed(damaged):  # noqa: ASYNC110  # the connection has yet to time out
                 await trio.sleep(0.05)
-        assert sum("move it away" in line for line in witness.lines) == 1
+        assert sum("move it elsewhere" in line for line in witness.lines) == 1
         assert await trio.to_thread.run_sync(witness.terminate) == 0
 
 

@@ -95,7 +95,7 @@ def test_inspect_reports_a_corrupt_metadata_record_in_one_line(run, tmp_path, no
     [
         (lambda path: None, "no such file"),
         (lambda path: path.mkdir(), "is a directory"),
-        (lambda path: path.write_text("a shopping list"), "move it away"),
+        (lambda path: path.write_text("a shopping list"), "move it elsewhere"),
         (lambda path: path.write_bytes(b""), "empty"),
     ],
 )

@@ -312,7 +312,7 @@ class Engine:
                 self._core.tick(now)
             self._flush(now)
         # The Raft core has nothing to do in this step. Any datagrams that arrived were only unreliable messages or
-        # acknowledgments of snapshot chunks, which do not concern the core.
+        # acknowledgments of chunks, which do not concern the core.
         else:
             self.deadline = min(self._core_deadline, peers.deadline)
         if self._handshakes:

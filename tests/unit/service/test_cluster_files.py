@@ -114,7 +114,7 @@ def test_run_exits_if_its_command_could_never_start(tmp_path):
 
 
 def test_an_invalid_environment_variable_is_named_in_the_error(raw):
-    with pytest.raises(failover.BadSettings, match=r"FAILOVER_HEARTBEAT_S must be a value such as .*, got 'fast'"):
+    with pytest.raises(failover.BadSettings, match=r"FAILOVER_HEARTBEAT_S must be a number, got 'fast'"):
         ClusterFile.parse(raw, {"FAILOVER_HEARTBEAT_S": "fast"})
 
 

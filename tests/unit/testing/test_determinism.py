@@ -67,7 +67,7 @@ def test_incomplete_snapshots_and_faulty_restores_are_detected():
 @pytest.mark.slow
 def test_a_snapshot_that_is_not_frozen_is_detected():
     text = found(odd_machines.ThawsInSnapshots, [b"one", b"two", b"three", b"four", *[b"four"] * 60])
-    assert "started after command 4 is not frozen" in text
+    assert "started after command 4 was changed by later commands" in text
 
 
 @pytest.mark.slow
