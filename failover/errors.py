@@ -162,8 +162,10 @@ class StorageInUse(FailoverError):
 
 
 class StorageCorrupt(FailoverError):
-    """The storage file is damaged or was not written by this library. It is left unmodified. The message usually
-    names the file and a remedy."""
+    """The storage file is damaged or was not written by this library.
+
+    The file is left unmodified. The message usually names the file and a remedy.
+    """
 
 
 class StorageCopied(FailoverError):

@@ -13,8 +13,8 @@ The application's state is stored only as a snapshot. A restarted member restore
 later entries again.
 
 Raft is safe only if a member never forgets a vote or an acknowledged entry. Every call that changes the storage is
-therefore atomic and syncs to disk before it returns. The only exceptions are the calls that write or discard an
-unfinished snapshot. The member sends its acknowledgment only after the call has returned.
+therefore atomic and syncs to disk before it returns. The member sends its acknowledgment only after the call has
+returned. Only the calls that write or discard an unfinished snapshot may skip the sync.
 
 A snapshot is too large for one transaction, so its chunks are written separately. The new snapshot then takes
 effect atomically in `SnapshotWriter.finish`. Compaction may remove only entries that a finished snapshot covers.
