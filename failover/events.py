@@ -203,7 +203,7 @@ class Rejoined(_Event):
     left: Generation
     """The id of the generation that this member left. A generation is a branch of the cluster's history."""
     generation: Generation
-    """The id of the branch of the cluster's history that this member has switched to."""
+    """The generation (branch of the cluster's history) that this member has switched to."""
     kept_entries: int
     """The number of log entries from the abandoned history that the new history does not contain."""
     kept_in: str

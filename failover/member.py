@@ -123,8 +123,8 @@ class Member(Generic[View]):
         To retry a request safely, give it an idempotency key. A request that repeats a key gets the original reply
         and is not applied again. This holds even if the member has been restarted from the same storage.
 
-        The cluster remembers the last 256 keys of each member, in sort order, together with their replies. It
-        forgets keys sooner if the stored replies of all members exceed 4 MiB. A request is never applied if its
+        For each member, the cluster remembers the 256 keys that sort highest, together with their replies. It
+        remembers fewer keys if the stored replies of all members exceed 4 MiB. A request is never applied if its
         key has been forgotten, or sorts before a forgotten key.
 
         Args:

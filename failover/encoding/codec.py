@@ -140,5 +140,5 @@ class Codec:
             raise MalformedBytes(f"kind {array[0]}: {error}") from None
 
     def knows(self, value: object) -> bool:
-        """Return whether this codec can encode the class of `value`."""
+        """Return whether the type of `value` is registered with this codec."""
         return type(value) in self._encoders

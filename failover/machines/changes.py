@@ -87,17 +87,17 @@ async def wait_until(member: failover.Member, listeners: Listeners, condition: C
 
 
 async def wait_for_index(
-    member: failover.Member, listeners: Listeners, index: Callable[[], int], reached: int
+    member: failover.Member, listeners: Listeners, applied_index: Callable[[], int], target: int
 ) -> None:
-    """Wait until this member has applied the log up to the index given in `reached`.
+    """Wait until this member has applied the log entry whose index is `target`.
 
-    `index` is a function that returns the index of the last applied command.
+    The callback `applied_index` returns the index of the last applied command.
 
     If the member stops first, this function returns normally instead of raising `Closed`. Callers wait only for
     commands that have already succeeded, so an error would be misleading.
     """
     with suppress(failover.Closed):
-        await wait_until(member, listeners, lambda: index() >= reached)
+        await wait_until(member, listeners, lambda: applied_index() >= target)
 
 
 # --- replies: a status code, the log index at which the command was applied, and an optional payload ---

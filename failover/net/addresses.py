@@ -12,7 +12,7 @@ from failover.ids import MemberId
 _FAMILY_NONE, _FAMILY_IPV4, _FAMILY_IPV6 = 0, 4, 6
 PACKED_SIZE_MAX = 19
 ADDRESSES_MAX = 8
-"""The most addresses that one member may advertise.
+"""The maximum number of addresses that one member may advertise.
 
 This limits how much traffic a malicious member can direct at third parties by advertising their addresses.
 """

@@ -13,7 +13,7 @@ from failover.net.addresses import Address
 HOST_SIZE_MAX = 100
 """The length limit of a host name, in characters. DNS allows 253, but even long cloud host names have about 60."""
 NAMES_MAX = 2
-"""The most host names that a member may advertise.
+"""The maximum number of host names that a member may advertise.
 
 It is low because every other member may have to resolve them.
 """

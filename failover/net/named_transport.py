@@ -23,7 +23,7 @@ log = logging.getLogger("failover")
 
 NAME_SIZE_MAX = 16
 WAITING_MAX = 1024
-"""The most received datagrams that may be queued until the member reads them.
+"""The maximum number of received datagrams that may be queued until the member reads them.
 
 When the queue is full, the oldest are dropped. That is safe because senders retransmit.
 """

@@ -14,7 +14,7 @@ from failover.raft.messages import Entry
 from failover.raft.timing import Timing
 
 APPLY_BATCH_SIZE = 256
-"""The most entries handed to the state machine at once, so that applying them does not delay heartbeats.
+"""Maximum number of entries handed to the state machine at once, so that applying them does not delay heartbeats.
 
 At 10 µs per entry, a batch takes a few milliseconds.
 """

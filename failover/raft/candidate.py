@@ -210,7 +210,7 @@ class CandidateRole:
         A demoted member still counts as a voter until its demotion is committed, because it may have to campaign.
         Suppose that this member holds the only copy of the entry that demotes it. Its log is then the most up to
         date, so no other member can win an election. This member must campaign, even though its own vote does not
-        count (Raft dissertation, 4.2.2 and figure 4.6).
+        count (Raft dissertation, §4.2.2 and figure 4.6).
         """
         state = self._state
         return any(state.me in each.all_voters for each in state.log.possible_memberships(state.commit_index))

@@ -603,7 +603,7 @@ class Core:
                 follower_role.on_snapshot(sender, message)
 
     def _on_vote_request(self, candidate: MemberId, request: VoteRequest, now: float) -> None:
-        """Grant or refuse a vote (Raft, 5.2 and 5.4.1), and respond once the term and vote are durable."""
+        """Grant or refuse a vote (Raft paper, §5.2 and 5.4.1), and respond once the term and vote are durable."""
         state, granted, retry_after_s = self._state, False, 0.0
         if request.term >= state.term:
             if request.release is not None:

@@ -105,7 +105,7 @@ class Effects:
     messages_now: tuple[tuple[MemberId, Message], ...] = ()
     """Messages that may be sent before `write` is durable, such as the leader's appends and heartbeats.
 
-    See the Raft dissertation, 10.2.1.
+    See the Raft dissertation, §10.2.1.
     """
     write: Write | None = None
     """Write these changes to disk, and call `Core.on_stored` once they are durable."""

@@ -1,4 +1,4 @@
-"""One round of an election, as its candidate sees it (Raft, 5.2; pre-vote: dissertation, 9.6).
+"""One round of an election, as its candidate sees it (Raft paper, §5.2; pre-vote: dissertation, §9.6).
 
 Each round is a new object, so a response to an earlier round cannot be counted for a later one.
 """

@@ -1,4 +1,4 @@
-"""The follower's role: handles the leader's entries, heartbeats and snapshots (Raft, 5.3 and 7).
+"""The follower's role: handles the leader's entries, heartbeats and snapshots (Raft paper, §5.3 and 7).
 
 Datagrams may be duplicated, delayed and reordered. A follower therefore never deletes an entry that matches the
 leader's log, and never lets an old message lower an index. It buffers an append that arrives out of order until
@@ -186,14 +186,14 @@ class FollowerRole:
         """Append the new entries in `message`. Return False if the log does not match at `prev_log_index`."""
         state, log, entries = self._state, self._state.log, message.entries
         if message.prev_log_index < state.commit_index:
-            # Skip the committed entries. They are identical on all members (Raft, 5.4.3), and this member may
-            # already have compacted them.
+            # Skip the committed entries. They are identical on all members (Raft paper, §5.4.3), and this member
+            # may already have compacted them.
             entries = entries[state.commit_index - message.prev_log_index :]
         elif log.term_at(message.prev_log_index) != message.prev_log_term:
             return False
         for position, entry in enumerate(entries):
             if log.term_at(entry.index) != entry.term:
-                if entry.index <= log.last_index:  # only a real conflict truncates the log (Raft, 5.3)
+                if entry.index <= log.last_index:  # only a real conflict truncates the log (Raft paper, §5.3)
                     state.truncate_from(entry.index)
                 log.extend(entries[position:])
                 break

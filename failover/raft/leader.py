@@ -9,7 +9,7 @@ becomes the host at most once per term, and only when three conditions hold:
 - The leader holds the lease.
 - This member's previous server function, if any, has exited.
 
-A leadership transfer (Raft dissertation, 3.10) has three phases:
+A leadership transfer (Raft dissertation, §3.10) has three phases:
 
     waiting    The host keeps running. The phase ends once the target is nearly caught up and no membership change
                is in progress. Until then, the transfer can be abandoned without any effect.
@@ -94,7 +94,7 @@ class LeaderRole:
         self._noop_index = self._append(b"", None).index
         """The index of the no-op entry that this leader appended when it was elected.
 
-        Until that entry is committed, the leader does not know the true commit index (Raft, 5.4.2 and 8).
+        Until that entry is committed, the leader does not know the true commit index (Raft paper, §5.4.2 and 8).
         """
         state.deadline = -math.inf
 

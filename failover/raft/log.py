@@ -140,7 +140,7 @@ class Log:
         return self.base_term if index == self.base_index else None
 
     def is_up_to_date(self, last_index: LogIndex, last_term: Term) -> bool:
-        """Return whether a log that ends with this entry is at least as up to date as ours (Raft, 5.4.1)."""
+        """Return whether a log ending with this entry is at least as up to date as ours (Raft paper, §5.4.1)."""
         return (last_term, last_index) >= (self.last_term, self.last_index)
 
     def between(self, after: LogIndex, upto: LogIndex) -> Sequence[Entry]:

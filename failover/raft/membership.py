@@ -1,11 +1,11 @@
-"""Cluster membership (voters, learners and witnesses), and membership changes by joint consensus.
+"""Cluster membership (voters and learners), and membership changes by joint consensus.
 
-Voters elect the leader and count toward commits. Learners only receive the log. A witness is a voter or learner
-that holds the log but runs no application. A member that joins as a witness always stays a witness.
+Voters elect the leader and count toward commits. Learners only receive the log. Either kind of member can also be
+a witness, which holds the log but runs no application. A member that joins as a witness always stays a witness.
 
 Each membership is recorded in a log entry. A member adopts the membership as soon as it appends that entry,
-without waiting for the commit (Raft, 6). If the entry is later truncated, the member returns to the previous
-membership. Members therefore switch to a new membership at different times.
+without waiting for the commit (Raft paper, §6). If the entry is later truncated, the member returns to the
+previous membership. Members therefore switch to a new membership at different times.
 
 If the voters changed in one step, a majority of the old voters and a majority of the new voters might have no
 member in common. Each majority could then elect its own leader. To prevent this, every change of voters passes

@@ -45,7 +45,7 @@ class Release:
 
 @immutable
 class PreVoteRequest:
-    """Asks whether the receiver would vote for the sender, without changing any state (dissertation, 9.6)."""
+    """Asks whether the receiver would vote for the sender, without changing any state (dissertation, §9.6)."""
 
     term: Term
     """The term that the sender would campaign for, which is one above its own."""
@@ -55,7 +55,7 @@ class PreVoteRequest:
 
 @immutable
 class VoteRequest:
-    """Requests a vote in `term` (Raft, 5.2)."""
+    """Requests a vote in `term` (Raft paper, §5.2)."""
 
     term: Term
     last_log_index: LogIndex
@@ -109,7 +109,7 @@ class Heartbeat:
     safely exit.
     """
     commit_index: LogIndex
-    """The leader's commit index, or the last index that the receiver is known to have if that is lower."""
+    """The leader's commit index, capped at the last index that is known to be in the receiver's log."""
     rank: int | None = None
     """The receiver's position among the leader's preferred next hosts, from 0. None for a learner."""
 
@@ -143,7 +143,7 @@ class HeartbeatResponse:
 
 @immutable
 class AppendEntries:
-    """Carries the log entries that follow `prev_log_index` (Raft, 5.3).
+    """Carries the log entries that follow `prev_log_index` (Raft paper, §5.3).
 
     A message without entries is a probe, which only checks whether the receiver's log matches at that index.
     """
@@ -213,7 +213,7 @@ class CommitNotice:
 
 @immutable
 class InstallSnapshot:
-    """Describes a snapshot that the leader sends to a follower (Raft, 7). It precedes the snapshot's data."""
+    """Describes a snapshot that the leader sends to a follower (Raft paper, §7). It precedes the data."""
 
     term: Term
     last_index: LogIndex
@@ -229,7 +229,7 @@ class InstallSnapshot:
 class HandOver:
     """Sent by a leader that has stopped hosting, to make the receiver campaign immediately.
 
-    This is the last step of a leadership transfer (Raft dissertation, 3.10).
+    This is the last step of a leadership transfer (Raft dissertation, §3.10).
     """
 
     term: Term

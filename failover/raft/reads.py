@@ -1,4 +1,4 @@
-"""Linearizable reads that do not rely on clocks (Raft dissertation, 6.4).
+"""Linearizable reads that do not rely on clocks (Raft dissertation, §6.4).
 
 When a read is requested, the leader notes its commit index. It returns that index once a quorum has confirmed that
 it is still the leader.
@@ -18,7 +18,10 @@ from failover.raft.effects import Outbox, ReadAnswer
 from failover.raft.membership import Membership
 
 READS_MAX = 1024
-"""The most reads that may await confirmation. Further reads are refused, and the requesting member retries."""
+"""Maximum number of reads that may await confirmation.
+
+Further reads are refused, and the requesting member retries.
+"""
 
 
 @immutable

@@ -1,4 +1,4 @@
-"""The leader's side of log replication: what to send, and what is committed (Raft, 5.3, 5.4.2)."""
+"""The leader's side of log replication: what to send, and what is committed (Raft paper, §5.3, 5.4.2)."""
 
 from __future__ import annotations
 

@@ -70,15 +70,15 @@ class Timing:
     heartbeat_s: float = _HEARTBEAT_S
     """The interval between the host's heartbeats.
 
-    If you set a shorter `promise_s` and leave this field at its default, the interval shrinks to match. It never
+    If you set a shorter `promise_s` and leave this field at its default, the interval is shortened too. It never
     shrinks below 0.02 s.
     """
     promise_s: float = _PROMISE_S
     """The election timeout: how long the voters wait for an unresponsive host before they replace it.
 
-    With each heartbeat, a voter promises not to vote for this long, plus an allowance for network latency. The
-    host keeps its role through any pause or network outage shorter than `lease_s - heartbeat_s`. With the
-    defaults, that is 0.54 s.
+    With each heartbeat, a voter promises to withhold its vote. The promise lasts `promise_s` seconds, plus an
+    allowance for network latency. The host keeps its role through any pause or network outage shorter than
+    `lease_s - heartbeat_s`. With the defaults, that is 0.54 s.
 
     If you set `promise_max_s` below this field's default, the default is lowered to match.
     """

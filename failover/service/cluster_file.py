@@ -25,10 +25,10 @@ _KNOWN_KEYS = {"name", "members", "size", "secret", "token", "settings"}
 def service_settings() -> failover.Settings:
     """Return the default settings for a service, which tolerate a one-second stall without a failover.
 
-    If the host crashes, the other members notice after 1.7 s.
+    The election timeout is 1.7 s, so the other members wait that long for an unresponsive host.
 
     The host's lease is the period during which no other member can become the host. It lasts 1.35 s from the last
-    acknowledged heartbeat. The user's command is stopped shortly before the lease expires.
+    acknowledged heartbeat. If the lease is about to expire, the host stops the service's process.
     """
     steady = failover.Settings.steady()
     timing = replace(steady.timing, heartbeat_s=0.1, promise_s=1.7, promise_ceiling_first_s=1.7)

@@ -130,7 +130,7 @@ class Sidecar:
     async def open(self, ticket: str | None, name: str, *, create: bool) -> None:
         """Open the member. Raises the same exceptions as `open_member`, and may be retried after a failure."""
         if self._is_open:
-            raise failover.UsageError("a member is already open; start another sidecar for another game")
+            raise failover.UsageError("this sidecar already has an open game; start one sidecar per game")
         self._is_open = True
         try:
             await self._nursery.start(partial(self._run_member, ticket, name, create=create))

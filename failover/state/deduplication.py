@@ -25,7 +25,7 @@ from failover.ids import MemberId, immutable, mutable
 from failover.state.log_records import Caller, IdempotencyKey
 
 OUTSTANDING_MAX = 64
-"""The most requests that one member may have in flight."""
+"""The maximum number of requests that one member may have in flight."""
 WINDOW = 2 * OUTSTANDING_MAX
 """The size of the sliding window of request numbers that are accepted from one member.
 

@@ -26,7 +26,7 @@ COMMAND_SIZE_MAX = 65_536
 NAME_SIZE_MAX = 64
 REQUEST_KEY_SIZE_MAX = 64
 USES_MAX = 64
-"""The most members that one invite can admit."""
+"""The maximum number of members that one invite can admit."""
 LIFETIME_MAX_S = 2**62
 """The maximum lifetime of an invite, in seconds.
 

@@ -46,7 +46,7 @@ keeps the wait short.
 """
 
 FREED_BYTES, FREED_ENTRIES = 256 * 1024, 1024
-"""The most bytes and entries that one write deletes from the compacted part of the log.
+"""The maximum number of bytes and entries that one write deletes from the compacted part of the log.
 
 The limits are higher for a write that appends entries. For each byte or entry that it appends, the write may
 delete two more.

@@ -43,7 +43,7 @@ COOKIE_LIFE_S = 120.0
 The value is from section 6.1 of the WireGuard paper.
 """
 KEPT_MAX = 16
-"""The most cookies that are stored for one peer. Each address of the peer has its own cookie."""
+"""The maximum number of cookies that are stored for one peer. Each address of the peer has its own cookie."""
 
 _HEAD = bytes([TYPE_COOKIE, VERSION, 0, 0])
 _WORDS = Struct("<16I")

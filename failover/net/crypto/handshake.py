@@ -182,9 +182,9 @@ class ResponsePayload:
     """Unforgeable proof that the responder's process has run with the number in `incarnation`.
 
     The proof is a random nonce, plus a MAC of the nonce and the number. Only the responder can verify the MAC, so
-    the initiator just stores the proof. If the responder is later started from an old copy of its storage file,
-    the initiator sends the proof back. The responder then knows that its file is out of date, because the file has
-    no record of that run. See copy_detection.py.
+    the initiator just stores the proof. If the responder is later started from an old copy of its storage file and
+    initiates a handshake, its peer sends the proof back in `met`. The restarted member then knows that its file is
+    out of date, because the file has no record of that run. See copy_detection.py.
     """
     met: SealedIncarnation = NO_INCARNATION
     """Evidence that the initiator's storage is a copy or a backup. Normally empty (`NO_INCARNATION`).

@@ -26,7 +26,7 @@ from failover.net.diagnostics.tapped_transport import opened
 log = logging.getLogger("failover")
 
 WAITING_MAX = 8192
-"""The most datagrams that may be queued for the writer thread (about 10 MB).
+"""The maximum number of datagrams that may be queued for the writer thread (about 10 MB).
 
 Any more are left out of the capture.
 """

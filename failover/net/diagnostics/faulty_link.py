@@ -18,7 +18,7 @@ from failover.net.link_profiles import Episodes, LinkProfile
 from failover.net.settings import Faults
 
 WAITING_MAX = 8192
-"""The most datagrams that may be in flight in one direction. Any more are dropped."""
+"""The maximum number of datagrams that may be in flight in one direction. Further datagrams are dropped."""
 
 Direction = Literal["sent", "received"]
 

@@ -19,7 +19,10 @@ from failover.net.settings import FaultSettings
 from failover.net.sockets import CountsLosses, Transport
 
 DRAIN_MAX = 64
-"""The most datagrams read from the wrapped transport at a time, so that a flood cannot delay outgoing ones."""
+"""Maximum number of datagrams read from the wrapped transport at a time.
+
+The limit ensures that a flood cannot delay outgoing datagrams.
+"""
 
 
 def _profile_of(faults: FaultSettings) -> LinkProfile:

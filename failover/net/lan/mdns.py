@@ -27,7 +27,7 @@ log = logging.getLogger("failover")
 
 SERVICE = "_failover._udp.local."
 DISCOVERED_MAX = 64
-"""The most discovered TXT records that may be queued for the main loop. The oldest are dropped first."""
+"""Maximum number of discovered TXT records that may be queued for the main loop. The oldest are dropped first."""
 VALUE_SIZE_MAX = 200
 """The size limit of one value in a TXT record, in bytes. DNS allows 255 for the key and the value together."""
 KEYS_MAX = 8

@@ -24,7 +24,7 @@ from failover.net.transfers.receiver import Budget
 
 OBSERVED_ADVERTISED_MAX = 3
 INBOX_MAX = 4096
-"""The most received messages, from all peers together, that may be queued for the main loop."""
+"""The maximum number of received messages, from all peers together, that may be queued for the main loop."""
 
 DatagramHandler = Callable[[bytes, AnyAddress, float], None]
 """Called with a datagram, its source and the current time."""

@@ -21,7 +21,7 @@ from failover.net.rate_limit import TokenBucket
 from failover.net.transfers.congestion import RoundTripTime
 
 RELAYS_MAX = 2
-"""The most relays that are tried at a time to reach one peer."""
+"""The maximum number of relays that are tried at a time to reach one peer."""
 REFUSED_S = 2.0
 """How many seconds to wait before retrying a relay that reported that it cannot reach a peer."""
 REFUSALS_MAX = 256

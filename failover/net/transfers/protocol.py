@@ -36,7 +36,7 @@ The limit is low because each snapshot can fill a temporary file. A limit of two
 sending before the old leader's transfer has timed out.
 """
 RECEIVED_BYTES_MAX = 32 << 20
-"""The most bytes of memory used for partly received large messages (batches), from all peers together."""
+"""The maximum number of bytes used for partly received large messages (batches), from all peers together."""
 
 
 class SnapshotSource(Protocol):

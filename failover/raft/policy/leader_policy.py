@@ -29,7 +29,7 @@ STEADY_S = 0.5
 An unreliable voter could cost the cluster its quorum.
 """
 HEARTBEATS_MISSED_MAX = 4
-"""The most heartbeats that a learner may have missed and still be promoted to voter.
+"""The maximum number of heartbeats that a learner may have missed and still be promoted to voter.
 
 A learner that has missed more may have shut down.
 """
