@@ -409,6 +409,7 @@ def _preset_timings(root: griffe.Object) -> dict[str, dict[str, str]]:
 
 def _table_cell(text: str) -> str:
     """Format text as a Markdown table cell, by collapsing whitespace and escaping `|`."""
+    text = re.sub(r"Raises:\s+(\w+): ", r"Raises `\1` if ", text)
     return re.sub(r"\s+", " ", text).strip().replace("|", "\\|")
 
 

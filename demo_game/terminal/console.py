@@ -131,8 +131,8 @@ async def play_in_terminal(config: SessionConfig, setup_commands: tuple[Command,
 def invitation_with(ticket: str) -> str:
     """Return the instructions that tell other players how to join with `ticket`.
 
-    Players are told to paste the ticket at a prompt, because a command-line argument would end up in their shell
-    history.
+    The instructions ask players to paste the ticket at a prompt, because a command-line argument would end up in
+    their shell history.
     """
     return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 

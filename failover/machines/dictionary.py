@@ -186,7 +186,7 @@ class Dictionary(Reads[K, V]):
 
         Args:
             keys: The keys to watch. If none are given, all keys are watched.
-            since: Report changes made after this view. None means the current view.
+            since: Report the changes made since this view was taken. None means the current view.
         """
         return Watch(self, keys, since)
 

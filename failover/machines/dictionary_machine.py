@@ -230,7 +230,7 @@ class DictionaryMachine(Generic[K, V]):
         self._hash, self._size, self._index = entries.sum, entries.size, entries.index
 
     def digest(self) -> bytes:
-        """Return a 16-byte digest of the contents and the log index, in constant time."""
+        """Return a 16-byte digest that covers both the contents and the log index. Takes constant time."""
         return self._hash.digest(number(self._index))
 
     def _write(self, key: bytes, value: bytes | None) -> None:

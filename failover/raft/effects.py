@@ -48,7 +48,7 @@ class HardState:
     term: Term = Term(0)
     voted_for: MemberId | None = None
     promise_ceiling_s: float = 0.0
-    """An upper bound on the length of every promise not to vote that this member has made.
+    """An upper bound, in seconds, on how long this member has promised to withhold its vote.
 
     The promises themselves are not stored. After a restart, the member therefore waits this long before it votes.
     """

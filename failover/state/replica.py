@@ -82,17 +82,17 @@ class Replica:
         self.time_us = 0
         """Cluster time in microseconds: the greatest timestamp applied so far."""
         self.only_evictions_since_rotation = False
-        """True if members have departed since the shared secrets last changed, but only by eviction.
+        """True if at least one member was evicted, and none left otherwise, since the secrets last changed.
 
-        An eviction is the removal of an offline member to make room for a new one. The host replaces the secrets
-        after every other kind of departure, but not after an eviction. Otherwise, the secrets would change so
-        often that tickets and offline members would soon hold only obsolete secrets.
+        An eviction is the removal of an offline member to make room for a new one. The host replaces the shared
+        secrets after any departure except an eviction. If evictions counted too, the secrets would change so often
+        that tickets and offline members would soon hold only obsolete secrets.
         """
         self.applied_index = LogIndex(0)
         self._epoch = Epoch(NO_GENERATION, Term(0))
         """The epoch in which the last applied command was proposed.
 
-        A new epoch begins only when a member becomes the host, so many commands can share this object.
+        The value is cached, because it changes only when a member becomes the host.
         """
         self._cached_digest: tuple[LogIndex, bytes] | None = None
         with wrap_machine_errors("view", self.applied_index):

@@ -394,7 +394,7 @@ def test_survivor_of_a_two_player_game_can_continue_alone(screen: Screen) -> Non
     other.sees_overlay("alone")
     verdicts = ("No missing moves detected.", "This computer is missing ")
     other.see(lambda f: any(t[0].startswith(verdicts) for t in f["texts"]), "whether moves would be lost")
-    other.click("go on")
+    other.click("continue")
     other.see(lambda f: f["table"]["is_host"] or None, "the host role")
     back = screen.open(host.name, "menu", "--anim", "off")
     back.click("rejoin")

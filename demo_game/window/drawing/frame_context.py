@@ -25,7 +25,7 @@ class FrameContext:
     If the window is wider than 16:9, this value grows, and the text keeps its size.
     """
     height: float
-    """Height of the layout area, at least 720."""
+    """Height of the layout area in layout units, at least 720."""
     measure: Measure
     now: float = 0.0
     """The current time in seconds on a monotonic clock, for animations."""

@@ -53,10 +53,10 @@ def draw_map(page: Page, chart: MapLayout, view: MapView) -> None:
         page.draw(hexes.bridges(chart), 1)
     usable = set(attackers(position)) if view.mine else set()
     chosen = view.aim.chosen
-    reach = set(targets(position, chosen)) if view.mine and chosen != SEA else set()
+    attackable = set(targets(position, chosen)) if view.mine and chosen != SEA else set()
     fought = _attack_territories(view)
     for territory in range(position.size.territories):
-        lit = not view.mine or territory in usable | reach or territory in fought
+        lit = not view.mine or territory in usable | attackable or territory in fought
         owner = view.table.seats[position.owners[territory]].colour
         ground = SEATS[owner] if lit else mixed(SEATS[owner], BACKGROUND, DIM_PERCENT)
         page.draw(hexes.ground(chart, territory, ground), 1)
@@ -64,7 +64,7 @@ def draw_map(page: Page, chart: MapLayout, view: MapView) -> None:
         label(page, chart, territory, owner, position.dice[territory], lit=lit)
     for territory in usable - {chosen}:
         page.draw(hexes.outline(chart, territory, 1.6, ink((255, 255, 255), 150)), 3)
-    for territory in reach:
+    for territory in attackable:
         page.draw(hexes.outline(chart, territory, 2.2, ink(AMBER, 235)), 4)
     if chosen != SEA and view.mine:
         page.draw(hexes.outline(chart, chosen, 4.0, ink((255, 255, 255))), 5)
@@ -77,7 +77,7 @@ def draw_map(page: Page, chart: MapLayout, view: MapView) -> None:
             page.draw(hexes.outline(chart, territory, 4.0, ink(SEATS[view.colour])), 4)
     for territory, count in view.new_dice.items():
         _new_dice_badge(page, chart, territory, count)
-    _cursor_and_odds(page, chart, view, reach)
+    _cursor_and_odds(page, chart, view, attackable)
 
 
 def _attack_territories(view: MapView) -> tuple[int, ...]:
@@ -113,7 +113,7 @@ def _new_dice_badge(page: Page, chart: MapLayout, territory: int, count: int) ->
     page.write(text, *spot.middle, size, _INK, room=width, bold=True, anchor="center", layer=8)
 
 
-def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, reach: set[int]) -> None:
+def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, attackable: set[int]) -> None:
     """Draw the keyboard cursor and the odds of winning an attack.
 
     The odds are for an attack on the territory under the mouse pointer or keyboard cursor.
@@ -121,7 +121,7 @@ def _cursor_and_odds(page: Page, chart: MapLayout, view: MapView, reach: set[int
     looked = view.aim.highlighted
     if view.shows_cursor and view.aim.cursor != SEA:
         page.draw(hexes.outline(chart, view.aim.cursor, 2.4, ink((255, 255, 255))), 8)
-    if looked == SEA or not view.mine or looked not in reach:
+    if looked == SEA or not view.mine or looked not in attackable:
         return
     text = odds(view.shown.position, view.aim.chosen, looked)
     x, y = chart.label_at(looked)

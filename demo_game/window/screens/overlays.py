@@ -193,7 +193,7 @@ class ContinueAloneCard(Card):
         middle = box.bottom - 52
         wait, alone = ("quiet", "main") if lost == 0 else ("main", "quiet")
         page.button("keep waiting", Box(box.x, middle, 250, 54), "Keep waiting", kind=wait)
-        page.button("go on", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone)
+        page.button("continue", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone)
 
     def _lost(self) -> int | None:
         """Return how many committed log entries would be lost if this member continued alone.
@@ -207,7 +207,7 @@ class ContinueAloneCard(Card):
 
     def act(self, name: str) -> None:
         link = self.context.link
-        if name == "go on" and link is not None:
+        if name == "continue" and link is not None:
             link.continue_alone()
         if name == "keep waiting" and link is not None:
             link.host_changes.wait()

@@ -93,7 +93,7 @@ class CopyDetector:
         this member has restarted in the meantime.
         """
         self.later: SealedIncarnation | None = None
-        """Proof that this member's storage is a copy or a backup, or None (the normal case).
+        """Proof that this member's storage file is an outdated copy. Normally None.
 
         The proof comes from a peer. It identifies a run of this member's process that the local storage has no
         record of. Once the proof has arrived, this process must stop. Any peer that has seen the other run would

@@ -260,7 +260,7 @@ def test_giving_up_needs_confirmation_and_defaults_to_playing_on(desk: Desk) -> 
 
 def test_waiting_is_the_default_if_continuing_alone_would_lose_moves(desk: Desk) -> None:
     link = at_the_board(desk)
-    for lost, main in ((3, "keep waiting"), (0, "go on")):
+    for lost, main in ((3, "keep waiting"), (0, "continue")):
         future: Future[failover.Loss] = Future()
         future.set_result(failover.Loss(failover.LogIndex(90), failover.LogIndex(90 + lost), 0, ()))
         link.loss = lambda future=future: future  # type: ignore[method-assign]
