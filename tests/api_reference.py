@@ -332,9 +332,12 @@ def _members(item: griffe.Object) -> list[griffe.Object]:
     if not item.is_class:
         return []
     found = [each for name, each in item.members.items() if not name.startswith("_") and not each.is_alias]
-    lists_all = "dataclass" in item.labels or "Enum" in map(str, item.bases)
     found = [each for each in found if each.name not in INTERNALS.get(item.name, ())]
-    return [each for each in found if each.docstring or (each.is_attribute and lists_all)]
+    return [each for each in found if each.docstring or (each.is_attribute and _is_dataclass_or_enum(item))]
+
+
+def _is_dataclass_or_enum(item: griffe.Class) -> bool:
+    return "dataclass" in item.labels or "Enum" in map(str, item.bases)
 
 
 def _is_short(item: griffe.Function) -> bool:
@@ -374,7 +377,7 @@ def _call(name: str, item: griffe.Function) -> str:
 def _default(item: griffe.Attribute) -> str:
     """Return an option's default value as source text, or "" if the attribute is not an option with a default."""
     value, module = str(item.value), item.module
-    if not {"instance-attribute", "class-attribute"} <= item.labels or "init=False" in value:
+    if not _is_dataclass_or_enum(item.parent) or item.value is None or "init=False" in value:
         return ""
     if made := re.fullmatch(r"field\(default_factory=lambda: (.+)\)", value):
         return made[1]

@@ -28,6 +28,11 @@ def test_every_option_field_and_error_has_a_description(pages, name):
     assert re.findall(r"^\| `.*\|  \|$", pages[name], re.M) == []
 
 
+def test_options_are_listed_with_their_defaults(pages):
+    assert "| `request_timeout_s` | `30.0` | `float` |" in pages["settings.md"]
+    assert "| `size` | `0` | `int` |" in pages["members.md"]
+
+
 def test_every_settings_field_docstring_appears_in_the_reference(pages):
     source = (ROOT / "failover" / "settings.py").read_text(encoding="utf-8")
     below = re.findall(r'^    \w+: .* = .*\n    """(\w+ \w+ \w+)', source, re.M)
