@@ -153,7 +153,11 @@ class Child:
         self._process.wait(seconds)
         for reader in self._readers:
             reader.join(seconds)
-        for pipe in (self._process.stdin, self._process.stdout, self._process.stderr):
+        pipes = [self._process.stdin]
+        # A surviving descendant keeps the output pipes open, and closing a pipe would block on its reader.
+        if not any(reader.is_alive() for reader in self._readers):
+            pipes += [self._process.stdout, self._process.stderr]
+        for pipe in pipes:
             if pipe is not None:
                 with suppress(OSError):
                     pipe.close()

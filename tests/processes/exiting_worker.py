@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import gc
 import os
 import resource
 import signal
@@ -12,8 +13,20 @@ from pathlib import Path
 from typing import Any
 
 import failover
+from failover import inherited_files
 from tests.processes import departures, worker
 from tests.waiting import DEADLINE_S
+
+
+def drop_fork_hooks() -> None:
+    """Make `os.fork` skip every `after_in_child` hook, as a fork in a C extension does.
+
+    Calling libc's `fork` is not an option. If another thread is waiting for the GIL at that moment, the child
+    deadlocks when it tries to hand the GIL to that thread, which no longer exists.
+    """
+    gc.unfreeze()  # `get_referrers` does not search frozen objects
+    (hooks,) = (each for each in gc.get_referrers(inherited_files._close_all) if isinstance(each, list))
+    hooks.clear()
 
 
 class ExitingWorker(worker.Worker):
@@ -39,9 +52,10 @@ class ExitingWorker(worker.Worker):
 
     async def do_fork_and_exit(self, report: str, runs_hooks: bool) -> dict[str, Any]:
         """Fork, and exit in the parent. The child reports on its lease, and lives until the report is deleted."""
-        fork = os.fork if runs_hooks else ctypes.PyDLL(None).fork
+        if not runs_hooks:
+            drop_fork_hooks()
         try:
-            if fork() == 0:
+            if os.fork() == 0:
                 self._report_lease(Path(report))
         finally:
             os._exit(0)
@@ -49,7 +63,8 @@ class ExitingWorker(worker.Worker):
     def _report_lease(self, report: Path) -> None:
         os.closerange(0, 3)  # the test waits for the end of these pipes
         signal.alarm(2 * int(DEADLINE_S))
-        report.write_text(f"{self.member.is_host} {self.host.is_running()} {self.host.lease_s}")
+        hooks_ran = not inherited_files._open
+        report.write_text(f"{hooks_ran} {self.member.is_host} {self.host.is_running()} {self.host.lease_s}")
         while report.exists():
             time.sleep(0.02)
 

@@ -15,6 +15,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -146,7 +147,8 @@ def strike(machines: Machines, fault: str) -> tuple[float, float]:
             machines.ground.unplug(number)
         case "term":  # as a service manager does
             for each in family(process.pid):
-                os.kill(each, signal.SIGTERM)
+                with suppress(ProcessLookupError):  # a parent that was signaled earlier may have ended it
+                    os.kill(each, signal.SIGTERM)
         case "kill command":
             os.kill(family(process.pid)[2], signal.SIGKILL)  # member -> supervisor -> command
     again = machines.wait_for_service(began)

@@ -70,7 +70,7 @@ def test_a_killed_watchdog_is_replaced(open_cluster):
     assert cause_of_failover(cluster, host, host.kill) == "crashed"
 
 
-@pytest.mark.parametrize("runs_hooks", [True, False], ids=["from Python", "from C"])
+@pytest.mark.parametrize("runs_hooks", [True, False], ids=["with fork hooks", "without fork hooks"])
 def test_a_forked_child_has_no_lease_and_does_not_delay_the_notice(open_cluster, tmp_path, runs_hooks):
     cluster = open_cluster(3, ENDLESS, worker=WORKER)
     host, report = cluster.wait_until_watched(), tmp_path / "report"
@@ -78,7 +78,7 @@ def test_a_forked_child_has_no_lease_and_does_not_delay_the_notice(open_cluster,
         cause = cause_of_failover(
             cluster, host, lambda: host.send("fork_and_exit", report=str(report), runs_hooks=runs_hooks)
         )
-        assert wait_for(lambda: report.exists() and report.read_text()) == "False False 0.0"
+        assert wait_for(lambda: report.exists() and report.read_text()) == f"{runs_hooks} False False 0.0"
     finally:
         report.unlink(missing_ok=True)
     assert cause == "crashed"
