@@ -20,6 +20,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.waiting import DEADLINE_S
+
 ROOT = Path(__file__).resolve().parents[2]
 TOOLS = ("micromamba", "wine", "wineserver", "x86_64-w64-mingw32-ld")
 NOISE = re.compile(rb"wine: Read access denied for device .*\n")
@@ -150,6 +152,9 @@ class Windows:
     def running(self) -> Iterator[None]:
         """Start Wine's server for this installation. On exit, stop it together with all its Windows processes."""
         self._prefix.mkdir(exist_ok=True)
+        # Debian's Wine picks a random socket folder when a prefix is first used. If the server and the first probe
+        # did that concurrently, each could pick its own, and the probe would never find the server.
+        self._finds_server()
         # In the foreground, the server stays in our session and so shares a scheduling group with its clients.
         # There it also dumps its remaining objects on exit, which is of no interest.
         command = ["wineserver", "--foreground", "--persistent"]
@@ -171,11 +176,18 @@ class Windows:
             server.wait()
 
     def _wait_for_server(self, server: subprocess.Popen[bytes]) -> None:
-        """Wait until signal 0 finds the server. Before that, a client would start a server of its own."""
-        while subprocess.run(["wineserver", "-k0"], env=self.environment, check=False).returncode:
+        """Wait until the server is running. Before that, a client would start a server of its own."""
+        deadline = time.monotonic() + DEADLINE_S
+        while not self._finds_server():
+            if time.monotonic() > deadline:
+                raise subprocess.TimeoutExpired(server.args, DEADLINE_S)
             if server.poll() is not None:
                 raise subprocess.CalledProcessError(server.returncode, server.args)
             time.sleep(0.05)
+
+    def _finds_server(self) -> bool:
+        """Return whether signal 0 reaches the server of this prefix."""
+        return subprocess.run(["wineserver", "-k0"], env=self.environment, check=False).returncode == 0
 
     def _is_complete(self) -> bool:
         return self._stamp.exists() and self._stamp.read_text(encoding="ascii") == self._fingerprint
