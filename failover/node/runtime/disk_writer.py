@@ -56,21 +56,29 @@ OpenWriter = Callable[[Storage, Stored, Failed, OnStorageError], Writer]
 
 
 class InlineWriter:
-    """A `Writer` for storage that never blocks."""
+    """A `Writer` for storage that never blocks.
+
+    The heartbeat thread may write while the main loop runs a job, such as storing a snapshot, so a lock serializes
+    access to the storage. Callbacks run outside that lock, because they may take the engine's lock.
+    """
 
     def __init__(self, storage: Storage, stored: Stored) -> None:
         self._storage, self._stored = storage, stored
+        self._lock = threading.Lock()
         self.stored_number = 0
 
     def write(self, write: Write) -> None:
         """Store the write, and call the `stored` callback before returning."""
-        self._storage.write((write,))
+        with self._lock:
+            self._storage.write((write,))
         self.stored_number = write.number
         self._stored(write.number)
 
     def run(self, job: Job, done: Done) -> None:
         """Run the job, and call `done` before returning."""
-        done(job())
+        with self._lock:
+            result = job()
+        done(result)
 
     async def close(self) -> None:
         """Do nothing, since no work is ever pending."""

@@ -16,9 +16,11 @@ from tally import Tally
 import failover
 from failover.net.peers import Peers
 from failover.node import node
+from failover.node.runtime.disk_writer import InlineWriter
 from failover.node.runtime.engine import Engine
 from failover.node.runtime.heartbeat_thread import HeartbeatThread
 from failover.raft.core import Core
+from failover.raft.effects import Write
 from tests.instrumentation import RELAXED
 from tests.waiting import DEADLINE_S, wait_for
 
@@ -149,6 +151,21 @@ def test_members_that_block_for_longer_than_a_promise_keep_their_host(stack):
     for body in (b"block", b"next"):
         members[1].request(body).result(DEADLINE_S)
     assert epoch is not None and members[0].status().result().epoch == epoch
+
+
+def test_a_write_from_the_heartbeat_thread_waits_for_a_running_storage_job():
+    order = []
+    writer = InlineWriter(SimpleNamespace(write=lambda _: order.append("write")), lambda _: None)
+    heartbeats = threading.Thread(target=writer.write, args=(Write(1),))
+
+    def store_snapshot():
+        heartbeats.start()
+        heartbeats.join(0.1)  # gives the write a chance to interrupt this job
+        order.append("job")
+
+    writer.run(store_snapshot, lambda _: None)
+    heartbeats.join(DEADLINE_S)
+    assert order == ["job", "write"]
 
 
 async def test_an_exception_in_the_heartbeat_thread_reaches_the_main_loop():
