@@ -13,6 +13,8 @@ from typing import Any
 
 import pytest
 
+from demo_game.table.agreement import BROADCAST_INTERVAL_S
+from demo_game.table.machine import DIGEST_EVERY
 from demo_game.window.screens.board import BLOCK_S
 from failover.raft.timing import LEASE_FRACTION
 from tests.conftest import Require
@@ -175,16 +177,30 @@ def play_on(windows: list[Window]) -> None:
         end_turn(turn_of(windows), windows)
 
 
+def play_until_digests_match(windows: list[Window], headless: int = 0) -> None:
+    """End turns until every window reports that all states match, including those of `headless` players.
+
+    The state is hashed only at every `DIGEST_EVERY`-th log entry, so an idle game may have no digest to compare.
+    """
+    everyone = [len(windows) + headless] * 2
+    for _ in range(3 * DIGEST_EVERY):
+        if all(window.table["agreement"][1:] == everyone for window in windows):
+            return
+        end_turn(turn_of(windows), windows)
+        time.sleep(BROADCAST_INTERVAL_S)
+    for window in windows:
+        window.see(lambda f: f["table"]["agreement"][1:] == everyone or None, "matching digests")
+
+
 def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen: Screen, monkeypatch) -> None:
     # Mesa's shader cache runs a thread at the lowest priority. If that thread is the last to exit, it frees the
     # process's memory, which takes seconds on a busy computer, and the timeout fires before the exit notice.
     monkeypatch.setenv("MESA_SHADER_CACHE_DISABLE", "true")
     windows = game_of(screen, "Björn", "Chloé")
     play_on(windows)
+    play_until_digests_match(windows)
     host = host_of(windows)
     left = [window for window in windows if window is not host]
-    for window in left:
-        window.see(lambda f: f["table"]["agreement"][2] == 3 or None, "matching digests")
     killed_at = time.monotonic()
     host.kill()
     for window in left:
@@ -206,8 +222,7 @@ def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen:
         lambda f: (f["table"]["place"] >= 0 and not f["table"]["away"][f["table"]["place"]]) or None, "its seat"
     )
     play_on(all_windows)
-    for window in all_windows:
-        window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "matching digests")
+    play_until_digests_match(all_windows)
 
 
 def test_host_that_closes_its_window_hands_over_and_can_rejoin_its_seat(screen: Screen) -> None:
@@ -325,8 +340,7 @@ def test_host_that_is_cut_off_from_the_network_is_replaced_and_rejoins(screen: S
         assert host.table["banner"][0] == "alone" and not host.table["is_host"]
         lan.mend(names.index(host.name))
         host.see(lambda f: f["table"]["banner"][:1] != ["alone"] or None, "a quorum")
-        for window in windows:
-            window.see(lambda f: f["table"]["agreement"][1:] == [3, 3] or None, "matching digests")
+        play_until_digests_match(windows)
         play_on(windows)
     finally:
         screen.close()
@@ -375,7 +389,7 @@ def test_headless_player_reports_its_state_digest(screen: Screen) -> None:
     with ended(player):
         ada.sees_words("2 of 2 seats taken")
         started([ada])
-        ada.see(lambda f: f["table"]["agreement"][1:] == [2, 2] or None, "matching digests")
+        play_until_digests_match([ada], headless=1)
 
 
 def test_survivor_of_a_two_player_game_can_continue_alone(screen: Screen) -> None:
@@ -400,8 +414,7 @@ def test_survivor_of_a_two_player_game_can_continue_alone(screen: Screen) -> Non
     back.click("rejoin")
     back.sees_scene("board")
     both = [other, back]
-    for window in both:
-        window.see(lambda f: f["table"]["agreement"][1:] == [2, 2] or None, "matching digests")
+    play_until_digests_match(both)
     play_on(both)
 
 
