@@ -10,6 +10,8 @@ from failover.events import HostChanged, QuorumLost, QuorumRegained
 from failover.ids import Epoch, MemberId, Term, immutable
 from failover.node.runtime.context import NodeContext
 from failover.raft.effects import StopReason
+from failover.raft.membership import Membership
+from failover.raft.quorum import is_majority
 from failover.raft.status import CoreView, Role
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import MemberInfo
@@ -69,13 +71,25 @@ class HostChanges:
             self._election = None
         if view.quorum_loss is not None and not self._is_quorum_lost:
             self._is_quorum_lost = True
-            names = (self._info(member).sanitized().name for member in sorted(view.quorum_loss.missing))
-            voters = len(view.membership.voters) if view.membership else 0
-            self._emit(QuorumLost(view.quorum_loss.reachable, voters, tuple(name for name in names if name)))
+            self._emit(self._describe_loss(view.membership, view.quorum_loss.missing))
         elif view.quorum_loss is None and view.host is not None:
             # Report that the quorum is back. Waiting for `HostChanged` is not enough: if only this member was
             # disconnected, the host has not changed, so that event is never emitted.
             self._regain_quorum()
+
+    def _describe_loss(self, membership: Membership | None, unresponsive: frozenset[MemberId]) -> QuorumLost:
+        """Build the event from a single set of voters, so that its counts and names agree.
+
+        During a membership change, a quorum needs a majority of both the old and the new voters. This is common
+        after a restart, because a member that closed may not have stored the end of its own demotion. The event
+        then describes only the voter sets that lack a majority.
+        """
+        voter_sets = membership.voter_sets() if membership is not None else ()
+        lacking = [each for each in voter_sets if not is_majority(each, each - unresponsive)]
+        voters = frozenset[MemberId]().union(*(lacking or voter_sets))
+        missing = sorted(voters & unresponsive)
+        names = tuple(self._info(member).sanitized().name or member.hex()[:8] for member in missing)
+        return QuorumLost(len(voters) - len(missing), len(voters), names)
 
     def on_stop_host(self, reason: StopReason) -> None:
         """Record that this member has stopped hosting."""

@@ -125,6 +125,21 @@ async def test_by_default_the_last_member_continues_alone_and_the_others_wait_fo
     await friends.go("a", "b", "c")
 
 
+@pytest.mark.parametrize("returning", ["a", "b", "ab"])
+async def test_the_counts_and_names_of_a_lost_quorum_agree_after_a_restart(world, returning, caplog):
+    friends = await first_evening(world, failover.Settings(), ("a", "b", "c"))
+    with caplog.at_level("INFO", "failover.events"):
+        for name in returning:
+            await friends.come(name)
+        assert not await friends.has_host()
+    for player in friends.here.values():
+        [lost] = player.events(failover.QuorumLost)
+        assert "c" in lost.missing
+        assert lost.reachable + len(lost.missing) == lost.voters >= 2 * lost.reachable
+        assert f"{lost.reachable} of {lost.voters} voters are reachable; missing: " in caplog.text
+    await friends.go(*returning)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("evenings", [4, *long(12, 40)])
 async def test_a_game_survives_many_sessions_with_crashes_lost_storages_and_visitors(world, evenings):
