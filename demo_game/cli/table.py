@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import os
 import sys
 from functools import partial
 from pathlib import Path
@@ -13,7 +14,7 @@ import trio
 
 from demo_game.cli import options as cli_options
 from demo_game.play import session
-from demo_game.play.home_folder import latest_game, new_data_folder
+from demo_game.play.home_folder import has_game, latest_game, new_data_folder
 from demo_game.play.host_function import Pace
 from demo_game.play.journal import Journal
 from demo_game.play.player import Player
@@ -48,9 +49,9 @@ def join(ticket: str | None, **options: Any) -> None:
     K7QF-3MDA instead. Pass @FILE to read the ticket from a file, or - to read it from standard input.
 
     To keep the ticket out of your shell history, omit TICKET. The command then reads the FAILOVER_TICKET
-    environment variable, or prompts you for the ticket.
+    environment variable, or prompts you for the ticket. You need no ticket to resume the game in a --data folder.
     """
-    run_session(options, ticket=cli_options.read_ticket(ticket))
+    run_session(options, ticket=_ticket_unless_resuming(ticket, options["data"]))
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Join a game as a bot.")
@@ -58,7 +59,7 @@ def join(ticket: str | None, **options: Any) -> None:
 @cli_options.player_options
 def bot(ticket: str | None, **options: Any) -> None:
     """Join a game as a bot, without an interface. TICKET works as it does for `join`."""
-    run_session(options | {"headless": True}, ticket=cli_options.read_ticket(ticket))
+    run_session(options | {"headless": True}, ticket=_ticket_unless_resuming(ticket, options["data"]))
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Play solo against bots.")
@@ -69,6 +70,14 @@ def solo(**options: Any) -> None:
     """Play solo against bots. You move first, and there is no turn timer by default."""
     options |= {"bots": options["players"] - 1}
     run_session(options, create=True, alone=True)
+
+
+def _ticket_unless_resuming(argument: str | None, data: Path | None) -> str | None:
+    """Return the ticket to join with, or None if the user gave none and `data` holds a game to resume."""
+    is_given = bool(argument or os.environ.get(cli_options.TICKET_VARIABLE))
+    if not is_given and data is not None and has_game(latest_game(data)):
+        return None
+    return cli_options.read_ticket(argument)
 
 
 def run_session(

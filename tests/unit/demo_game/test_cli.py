@@ -15,6 +15,7 @@ from click.testing import CliRunner
 import failover
 from demo_game.cli import main
 from demo_game.cli import options as cli_options
+from demo_game.play.home_folder import STORAGE
 from demo_game.play.player import Player
 from demo_game.play.session import SessionConfig
 from demo_game.showcase import showcase
@@ -102,6 +103,21 @@ def test_options_without_a_command_apply_to_the_menu(
     (plain, first, _, no_name), (dev, *_), (small, _, opening, name) = windows.shown
     assert first == start.LaunchOptions() and no_name is None and not plain.dev and plain.size == (1280, 720)
     assert dev.dev and small.size == (960, 540) and opening.name == name == "Ada"
+
+
+@pytest.mark.parametrize("command", ["join", "bot"])
+def test_resuming_a_saved_game_needs_no_ticket(
+    command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    tickets: list[str | None] = []
+    monkeypatch.setattr("demo_game.cli.table.run_session", lambda options, ticket: tickets.append(ticket))
+    arguments, no_ticket = (command, "--data", str(tmp_path)), {cli_options.TICKET_VARIABLE: ""}
+    assert "no ticket or code given" in run(*arguments, env=no_ticket).output
+    (tmp_path / STORAGE).touch()
+    run(*arguments, env=no_ticket)
+    run(*arguments, "failover1-new", env=no_ticket)
+    run(*arguments, env={cli_options.TICKET_VARIABLE: "failover1-newer"})
+    assert tickets == [None, "failover1-new", "failover1-newer"]
 
 
 def test_help_without_a_command_lists_all_commands() -> None:
