@@ -1,7 +1,7 @@
 """Interactive play in a terminal. The `help` command prints the rest of this docstring.
 
 Commands: ready, start, B3xC1 or b3 c1 (attack), end, say TEXT, bot hard, map small, turn 60, rounds 20, players 4,
-surrender, rematch, code (show a code for players on this network), quit
+surrender, rematch, code (show a code for players on this network), alone (continue without missing players), quit
 """
 
 from __future__ import annotations
@@ -10,12 +10,13 @@ import secrets
 import sys
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 
 import trio
 from rich.console import Console
 
 import failover
-from demo_game.play.host_change_text import CAUSE_VERBS
+from demo_game.play.host_change_text import CAUSE_VERBS, WHY_WAIT, list_missing
 from demo_game.play.player import Player
 from demo_game.play.session import (
     INVITE_USES,
@@ -49,7 +50,7 @@ from demo_game.table.commands import (
     decode_reply_untrusted,
     encode_order,
 )
-from demo_game.table.table import Phase, Table, abbreviate_names
+from demo_game.table.table import Phase, Table
 from demo_game.terminal.board_text import Scene, render
 
 LINES_KEPT = 2
@@ -109,19 +110,10 @@ async def play_in_terminal(config: SessionConfig, setup_commands: tuple[Command,
     async def work() -> None:
         agreement = Agreement()
         async with open_session(config, agreement) as member, trio.open_nursery() as nursery:
-            # Wait until this member has caught up with the host. Otherwise a returning player would start from an
-            # empty game state.
-            await member.read_barrier()
             seat = _TerminalPlayer(member, Player(member.id, config.name), Console(highlight=False), agreement)
-            if config.create and not solo:
-                ticket = await member.invite(uses=INVITE_USES)
-                seat.invitation = invitation_with(ticket)
-                seat.notify(seat.invitation)
-                await seat.create_short_code()
-            if config.create:
-                nursery.start_soon(set_up_lobby, member, setup_commands, config.journal)
-            nursery.start_soon(seat.poll_table, solo)
+            nursery.start_soon(partial(seat.run, config, setup_commands, solo=solo))
             nursery.start_soon(seat.watch_events)
+            await seat.accepts_commands.wait()
             await seat.read_commands()
             nursery.cancel_scope.cancel()
 
@@ -148,6 +140,10 @@ def _read_line() -> str:
         return ""
 
 
+async def _next_line() -> str:
+    return await trio.to_thread.run_sync(_read_line, abandon_on_cancel=True)
+
+
 def _visible_state(table: Table) -> object:
     """Return the parts of the game state that are compared to decide whether to redraw.
 
@@ -172,6 +168,27 @@ class _TerminalPlayer:
         """
         self._messages: deque[str] = deque(maxlen=LINES_KEPT)
         self._is_playing = False
+        self._has_caught_up = False
+        self._quorum_notice = ""
+        """While there is no quorum, the names of the missing players and the player's choices. Otherwise ""."""
+        self.accepts_commands = trio.Event()
+        """Set once the game is ready, or once it is known that the game cannot resume without other players."""
+
+    async def run(self, config: SessionConfig, setup_commands: tuple[Command, ...], *, solo: bool) -> None:
+        """Wait for the game state, invite other players if this session hosts, and keep the board up to date."""
+        # Wait until this member has caught up with the host. Otherwise a returning player would start from an
+        # empty game state.
+        await self.member.read_barrier()
+        self._has_caught_up = True
+        if config.create and not solo:
+            self.invitation = invitation_with(await self.member.invite(uses=INVITE_USES))
+            self.notify(self.invitation)
+            await self.create_short_code()
+        async with trio.open_nursery() as nursery:
+            if config.create:
+                nursery.start_soon(set_up_lobby, self.member, setup_commands, config.journal)
+            self.accepts_commands.set()
+            await self.poll_table(solo)
 
     async def create_short_code(self) -> None:
         """Create and print a short code for joining the game.
@@ -241,6 +258,7 @@ class _TerminalPlayer:
         width, height = self.console.size
         below = [self.invitation] if self.invitation and table.phase is Phase.LOBBY else []
         below += self._messages
+        below += self._quorum_notice.splitlines()
         rows = sum(1 + len(line) // width for line in below) + 2
         if self.console.is_terminal:
             self.console.clear()
@@ -263,10 +281,35 @@ class _TerminalPlayer:
                     self.banner = f"{why}{name} is now the host ({gap_ms:.0f} ms). Same dice."
                 previous = name
             elif isinstance(event, failover.QuorumLost):
-                missing = abbreviate_names(event.missing or ("the others",))
-                self.notify(
-                    f"  Waiting for {missing} to reconnect ({event.reachable} of {event.voters} voters online)."
-                )
+                self._on_quorum_lost(event)
+            elif isinstance(event, failover.QuorumRegained):
+                self._quorum_notice = ""
+
+    def _on_quorum_lost(self, event: failover.QuorumLost) -> None:
+        missing = list_missing(event.missing)
+        lines = [f"Waiting for {missing} to reconnect ({event.reachable} of {event.voters} voters online)."]
+        if not self._has_caught_up:
+            lines.append(WHY_WAIT)
+        lines.append("Keep waiting, or type  alone  to continue from this computer's copy of the game.")
+        self._quorum_notice = "\n".join(f"  {line}" for line in lines)
+        self._print(self._quorum_notice)
+        self.accepts_commands.set()
+
+    async def continue_alone(self, *, accept_loss: bool) -> None:
+        """Continue without a quorum. If moves are known to be missing, ask the player to confirm first."""
+        try:
+            await self.member.continue_alone(accept_loss=accept_loss)
+        except failover.LossNotAccepted:
+            lost = self.member.loss().entries
+            self.notify(
+                f"  This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
+                "lost. To continue regardless, type  alone anyway"
+            )
+        except failover.Refused as error:
+            self.notify(f"  {error}")
+        else:
+            self._quorum_notice = ""
+            self.notify("  You are continuing alone. The other players can rejoin.")
 
     async def read_commands(self) -> None:
         """Handle typed commands until the player types `quit` or the input ends.
@@ -275,12 +318,17 @@ class _TerminalPlayer:
         without input, for example under `nohup`.
         """
         was_read = False
-        while line := await trio.to_thread.run_sync(_read_line, abandon_on_cancel=True):
+        while line := await _next_line():
             was_read = True
             if line.strip() == "quit":
                 return
             if line.strip() in ("help", "?"):
                 self.notify(HELP)
+            elif line.split() in (["alone"], ["alone", "anyway"]):
+                await self.continue_alone(accept_loss="anyway" in line)
+            elif self._quorum_notice:
+                # A request would block until it times out, and the player could not type `alone` meanwhile.
+                self._print(self._quorum_notice)
             elif line.strip() == "code":
                 await self.create_short_code()
             elif not line.strip():

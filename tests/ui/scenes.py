@@ -288,6 +288,10 @@ def shots() -> Iterator[Shot]:
     yield "menu-trouble", at(lambda g: Menu(g, "This game is already open in another window."), None)
     yield "menu-long-name", _long_name
     yield "opening", at(OpeningScreen, played(table_of(4, 0)))
+    for name, missing in (("opening-waiting", ("Chloé",)), ("opening-waiting-many", NAMES[3:7])):
+        waiting = Played(Table(), is_known=False, opening=TableOpening("Ada", Path("data")))
+        waiting.host_changes.quorum = failover.QuorumLost(1, 1 + len(missing), missing)
+        yield name, at(OpeningScreen, waiting)
     few = replace(
         lobby_table,
         seats=tuple(

@@ -63,3 +63,20 @@ def test_game_in_progress_is_offered_first_even_after_another_table_was_opened(s
     ada.click("rejoin")
     ada.sees_scene("board")
     play_on([ada, *others])
+
+
+def test_resuming_without_the_player_who_quit_last_offers_to_continue_alone(screen: Screen) -> None:
+    data = str(screen.folder / "data")
+    ada = hosted(screen, players=2)
+    bjorn = screen.open("Björn", "menu", "--anim", "off", "--data", data)
+    bjorn.sees_scene("menu")
+    joined(bjorn, lambda: type_code(bjorn, ada.see(lambda f: f["table"]["code"] or None, "a code")))
+    started([ada, bjorn])
+    bjorn.close()
+    ada.close()
+    again = screen.open("Björn", "join", "--anim", "off", "--data", data)
+    again.sees_words("Missing: Ada")
+    again.click("alone")
+    again.sees_overlay("alone")
+    again.click("continue")
+    again.sees_scene("board")

@@ -8,13 +8,17 @@ from typing import Any
 
 import pytest
 
+import failover
 from demo_game.play.home_folder import STORAGE, has_game, latest_game
 from demo_game.play.session import SessionConfig
+from demo_game.table.table import Table
 from demo_game.window import start
 from demo_game.window.member.link import Link
 from demo_game.window.member.saved import Saved
 from demo_game.window.screens.menu import Menu
+from demo_game.window.screens.opening import OpeningScreen
 from demo_game.window.screens.running_games import RunningGames
+from tests.ui.scenes import Played
 from tests.unit.demo_game.test_window_game import Desk
 
 
@@ -115,3 +119,21 @@ def test_overlong_name_shows_the_length_limit(desk: Desk) -> None:
     assert "Up to 32 characters" in words_on(desk)
     desk.game.edit("backspace")
     assert "Up to 32 characters" not in words_on(desk)
+
+
+def test_loading_screen_names_the_missing_players_and_offers_to_continue_alone(desk: Desk) -> None:
+    link: Any = Played(Table(), is_known=False, opening=SessionConfig("Ada", Path("data")))
+    continued: list[bool] = []
+    link.continue_alone = lambda: continued.append(True)
+    desk.game.link = link
+    desk.game.show(OpeningScreen(desk.game))
+    desk.keys("c")
+    assert "Opening the table…" in words_on(desk) and not desk.game.overlays
+    link.host_changes.on_event(failover.QuorumLost(1, 3, ("Ben", "Cyn")), link.table, desk.now)
+    assert "Missing: Ben and Cyn" in words_on(desk)
+    desk.keys("c")
+    desk.press("keep waiting")
+    assert "Missing: Ben and Cyn" in words_on(desk) and not continued
+    desk.press("alone")
+    desk.press("continue")
+    assert continued
