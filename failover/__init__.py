@@ -68,6 +68,8 @@ from failover.events import (
     GenerationMet,
     HostChanged,
     JoinRequested,
+    MemberConnected,
+    MemberDisconnected,
     MemberJoined,
     MemberLeft,
     QuorumLost,
@@ -89,6 +91,7 @@ from failover.node.discovery.short_codes import listed_games, ticket_by_code
 from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import ServeHung, ServeReturned
 from failover.node.hosting.watchdog_command import freeze_support
+from failover.node.membership.presence import MemberPresence
 from failover.node.recovery.generations import Loss
 from failover.node.requests.host_session import Request
 from failover.node.requests.unreliable import Unreliable
@@ -173,9 +176,12 @@ __all__ = [
     "MachineFailed",
     "MalformedBytes",
     "Member",
+    "MemberConnected",
+    "MemberDisconnected",
     "MemberId",
     "MemberJoined",
     "MemberLeft",
+    "MemberPresence",
     "MemberStatus",
     "MemberThread",
     "MemoryStorage",

@@ -1,7 +1,8 @@
 """The events that a member reports to the application, as immutable values.
 
 Events wait in a queue until the application reads them. The queue holds at most one event that is a `BecomeHost`
-or a `StopHost`: a newer one replaces the unread one. In addition, the queue holds up to 256 events of other types.
+or a `StopHost`: a newer one replaces the unread one. In addition, the queue holds up to 256 `MemberConnected` and
+`MemberDisconnected` events, and up to 256 events of other types.
 
 An event can be out of date by the time it is read, so check `member.is_host` before acting as the host.
 """
@@ -266,6 +267,37 @@ class MemberLeft(_Event):
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
+class MemberConnected(_Event):
+    """Another member is online: it has joined or reconnected, or it was already online when this member opened.
+
+    For each member, `MemberConnected` and `MemberDisconnected` alternate, starting with `MemberConnected`. They
+    still alternate if the event queue overflows, because the queue then discards them in pairs.
+    """
+
+    member: MemberId
+    """The member's id."""
+    name: str
+    """The member's display name."""
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class MemberDisconnected(_Event):
+    """Another member has closed or crashed, or has been unresponsive for `Settings.disconnect_after_s`.
+
+    The member still belongs to the cluster and may reconnect, unless a `MemberLeft` event follows. A shorter
+    network stall is not a disconnect, and neither is a host migration.
+
+    The host decides who is connected, and notifies the other members. While there is no host, each member reports
+    the members that it cannot reach itself.
+    """
+
+    member: MemberId
+    """The member's id."""
+    name: str
+    """The member's display name."""
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class VersionRaised(_Event):
     """The cluster has switched to a newer version of the game rules, because all members now support it."""
 
@@ -320,6 +352,8 @@ Event = (
     | JoinRequested
     | MemberJoined
     | MemberLeft
+    | MemberConnected
+    | MemberDisconnected
     | VersionRaised
     | StateDiverged
     | EventsDropped

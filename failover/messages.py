@@ -261,6 +261,28 @@ class Lineage:
     """Whether the sender's generation (branch of the cluster's history) currently has a host."""
 
 
+@immutable
+class PresenceReport:
+    """The leader's list of connected and disconnected members, sent to subscribed followers when it changes.
+
+    A member is in neither set while a new leader has no evidence about it. Neither set contains the leader.
+    """
+
+    term: Term
+    number: int
+    """The report's sequence number within the term, starting at 1."""
+    connected: frozenset[MemberId]
+    disconnected: frozenset[MemberId]
+
+
+@immutable
+class PresenceAck:
+    """Acknowledges the leader's `PresenceReport` with this number. The number 0 subscribes to the reports."""
+
+    term: Term
+    number: int
+
+
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAccepted, JoinRefused, JoinPending, Lineage, JoinAsWitness}
 )
@@ -284,5 +306,7 @@ WIRE = Codec(
         77: Lineage,
         78: KeyedAsk,
         79: JoinAsWitness,
+        80: PresenceReport,
+        81: PresenceAck,
     }
 )

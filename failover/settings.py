@@ -55,6 +55,11 @@ class Settings:
 
     During that time, elections favor other members. The time doubles with each failure, up to 300 seconds.
     """
+    disconnect_after_s: float = 3.0
+    """How long a member must be unresponsive to count as disconnected, in seconds; at least 1.
+
+    This affects only `MemberDisconnected` and `Host.members`. It does not affect host migration.
+    """
     digest_every: int = 256
     """How often the members compare hashes of their states to detect divergence, as a number of log entries."""
     confirm_identity: bool = False
@@ -120,6 +125,8 @@ class Settings:
             raise BadSettings(
                 f"confirm_within_s must be from 1 to {CONFIRM_WITHIN_MAX_S:g} seconds, got {self.confirm_within_s}"
             )
+        if not 1 <= self.disconnect_after_s <= 86_400:
+            raise BadSettings(f"disconnect_after_s must be from 1 to 86400 seconds, got {self.disconnect_after_s}")
         if self.digest_every < 1:
             raise BadSettings(f"digest_every must be at least 1, got {self.digest_every}")
         for name in ("rejoins", "lan_discovery", "exit_notice"):

@@ -61,7 +61,7 @@ PAGES = {
     "your-code": Page(
         "State machine and server function",
         "The code that you write, and the objects that the library passes to it.",
-        "StateMachine Context Chance Host Request",
+        "StateMachine Context Chance Host MemberPresence Request",
         are_given=True,
     ),
     "settings": Page(
@@ -75,8 +75,9 @@ PAGES = {
         "Events",
         "The events that `Member.poll` and `Member.events` return. Up to 256 are queued, so an event may be"
         " stale when you read it: check `Member.is_host` before you act as host.",
-        "BecomeHost StopHost HostChanged QuorumLost QuorumRegained MemberJoined MemberLeft JoinRequested"
-        " StateDiverged VersionRaised GenerationBegan GenerationMet Rejoined EventsDropped Stopped Event",
+        "BecomeHost StopHost HostChanged QuorumLost QuorumRegained MemberJoined MemberLeft MemberConnected"
+        " MemberDisconnected JoinRequested StateDiverged VersionRaised GenerationBegan GenerationMet Rejoined"
+        " EventsDropped Stopped Event",
         are_given=True,
     ),
     "errors": Page(

@@ -25,6 +25,7 @@ from failover.node.membership.join_approval import JoinApproval
 from failover.node.membership.joiners import Joiners
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
+from failover.node.membership.presence import Presence
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.snapshots import Snapshots
@@ -104,6 +105,7 @@ class Components:
         self.directory = PeerDirectory(context, startup, stored.entries, names)
         self.own_address = OwnAddress(context, startup, real, self.requests)
         self.joiners = Joiners(context, self.requests)
+        self.presence = Presence(context)
         self.own_short_code = OwnShortCode(surroundings, nursery, lan_bind_address(real))
         self.lan_search = self._lan_search()
 
@@ -118,7 +120,7 @@ class Components:
         self.host_changes = HostChanges(context, self.directory.info)
         self.unreliable = UnreliableMessages(context)
         self.approval = JoinApproval(context)
-        self.server = ServerRunner(context, self.approval, self.unreliable, serve)
+        self.server = ServerRunner(context, self.approval, self.presence, self.unreliable, serve)
         self.fitness = FitnessWatch(
             custom=fitness,
             sample=surroundings.look_at_computer,

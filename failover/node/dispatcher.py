@@ -18,6 +18,8 @@ from failover.messages import (
     JoinRequest,
     KeyedAsk,
     Lineage,
+    PresenceAck,
+    PresenceReport,
 )
 from failover.node.components import Components
 from failover.node.runtime.trio_tools import ki_protected
@@ -54,6 +56,7 @@ class Dispatcher:
         parts.host_changes.on_view(view, previous_contact)
         if before is None or view.membership is not before.membership:
             parts.directory.sync()
+        parts.presence.on_view(view)
 
     def on_effects(self, effects: Effects, received_snapshot: object) -> None:
         """Act on the Raft core's output: apply entries, handle snapshots and reads, and start or stop hosting."""
@@ -128,6 +131,7 @@ class Dispatcher:
             self._emit(MemberJoined(action.info.member, name, isinstance(action, AdmitWitness)))
         elif isinstance(action, RemoveMember):
             self._components.lifecycle.was_removed |= action.member == self._me
+            self._components.presence.disconnect(action.member)
             self._emit(MemberLeft(action.member, before.name_of(action.member), action.is_removal))
 
     def _on_restored(self) -> None:
@@ -169,6 +173,8 @@ class Dispatcher:
                     parts.server.changes.on_member_without_host(sender)
             case Introduction():
                 parts.directory.on_peer_list(message.members)
+            case PresenceReport() | PresenceAck():
+                parts.presence.on_message(sender, message)
 
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
         """Route a message from a peer that is not currently a member of this cluster.

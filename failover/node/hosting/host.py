@@ -14,6 +14,7 @@ import trio
 
 from failover.errors import NotHost, OutcomeUnknown, Overloaded
 from failover.ids import Epoch, LogIndex, MemberId
+from failover.node.membership.presence import MemberPresence, Presence
 from failover.node.requests.host_session import HostSession, Request
 from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.trio_tools import ki_protected
@@ -26,8 +27,9 @@ _OVERLOADED = "too many commands are waiting for a quorum; nothing was appended"
 class Host(Generic[View]):
     """The server function's handle to the cluster. It is valid until this member stops being the host."""
 
-    def __init__(self, tenure: HostSession, me: MemberId) -> None:
+    def __init__(self, tenure: HostSession, me: MemberId, presence: Presence | None = None) -> None:
         self._session = tenure
+        self._presence = presence or Presence(tenure.context)
         self.id = me
         """This member's id."""
 
@@ -49,6 +51,21 @@ class Host(Generic[View]):
         view = self._session.context.replica.view
         self._session.check()
         return cast(View, view)
+
+    @property
+    def members(self) -> tuple[MemberPresence, ...]:
+        """Every member of the cluster, including the host, in the order in which they joined.
+
+        A disconnected member stays in the list until it leaves or is removed. `is_connected` agrees with the
+        `MemberConnected` and `MemberDisconnected` events, and a host migration does not change it. The tuple is
+        cached, so polling it is cheap.
+
+        Raises:
+            NotHost: this member is no longer the host.
+        """
+        members = self._presence.members
+        self._session.check()
+        return members
 
     @property
     def time(self) -> float:

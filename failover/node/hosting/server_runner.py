@@ -22,6 +22,7 @@ from failover.messages import Ask, KeyedAsk
 from failover.node.hosting.host import Host
 from failover.node.membership.changes import MembershipChanges
 from failover.node.membership.join_approval import JoinApproval
+from failover.node.membership.presence import Presence
 from failover.node.requests.host_session import PENDING_MAX, HostSession
 from failover.node.requests.unreliable import UnreliableMessages
 from failover.node.runtime.context import NodeContext
@@ -65,12 +66,18 @@ class ServerRunner:
     """Runs the server function and its `HostSession` for as long as this member is the host."""
 
     def __init__(
-        self, context: NodeContext, approval: JoinApproval, unreliable: UnreliableMessages, serve: Serve | None
+        self,
+        context: NodeContext,
+        approval: JoinApproval,
+        presence: Presence,
+        unreliable: UnreliableMessages,
+        serve: Serve | None,
     ) -> None:
         self._context = context
         self._loop = context.loop
         self._pid = os.getpid()
         self._approval = approval
+        self._presence = presence
         self._unreliable = unreliable
         self._serve = serve or propose_all
         self.session: HostSession | None = None
@@ -130,13 +137,14 @@ class ServerRunner:
             if isinstance(ask, Ask) and ask.is_system:
                 self.changes.on_request(request.caller, request.body)
             else:
+                self._presence.on_request(sender)
                 session.enqueue(request)
 
     async def _run(self, session: HostSession, scope: trio.CancelScope) -> None:
         error: Exception | None = None
         try:
             with scope:
-                running = self._serve(Host(session, self._context.me))
+                running = self._serve(Host(session, self._context.me, self._presence))
                 if not isinstance(running, Awaitable):
                     raise UsageError("the server function must be async; write `async def serve(host)`")
                 await running

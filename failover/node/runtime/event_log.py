@@ -11,6 +11,8 @@ from failover.events import (
     GenerationMet,
     HostChanged,
     JoinRequested,
+    MemberConnected,
+    MemberDisconnected,
     MemberJoined,
     MemberLeft,
     QuorumLost,
@@ -25,6 +27,8 @@ log = logging.getLogger("failover.events")
 receives them anyway, and warnings would appear on the terminal of a game that does not configure logging. An
 unexpected error that stops the member is logged at ERROR, so that the developer sees it.
 """
+
+_VERBS = {MemberJoined: "joined", MemberConnected: "connected", MemberDisconnected: "disconnected"}
 
 
 def log_event(event: Event) -> None:
@@ -42,8 +46,8 @@ def log_event(event: Event) -> None:
             )
         case QuorumRegained():
             log.info("quorum regained")
-        case MemberJoined(name=name):
-            log.info("%s joined", name)
+        case MemberJoined(name=name) | MemberConnected(name=name) | MemberDisconnected(name=name):
+            log.info("%s %s", name, _VERBS[type(event)])
         case MemberLeft(name=name, was_removed=was_removed):
             log.info("%s %s", name, "was removed" if was_removed else "left the cluster")
         case JoinRequested(name=name):

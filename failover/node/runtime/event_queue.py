@@ -9,11 +9,21 @@ from collections.abc import Callable
 
 import trio
 
-from failover.events import BecomeHost, Event, EventsDropped, StopHost, Stopped
+from failover.events import (
+    BecomeHost,
+    Event,
+    EventsDropped,
+    MemberConnected,
+    MemberDisconnected,
+    StopHost,
+    Stopped,
+)
+from failover.ids import MemberId
 from failover.node.runtime import event_log
 from failover.node.runtime.trio_tools import ki_protected
 
 EVENTS_MAX = 256
+_PRESENCE = (MemberConnected, MemberDisconnected)
 
 log = logging.getLogger("failover")
 
@@ -24,6 +34,9 @@ class EventQueue:
 
     A new `BecomeHost` or `StopHost` event replaces any unread event of those two types, so a slow reader sees only
     the member's current role.
+
+    Presence events have their own limit, so that an unstable connection cannot displace other events. They are
+    discarded in pairs, so the reader still sees them alternate and end in the current state.
     """
 
     def __init__(self, wake: Callable[[], None] | None = None) -> None:
@@ -44,7 +57,7 @@ class EventQueue:
                 # Discard unread `BecomeHost` and `StopHost` events, because the new event supersedes them.
                 self._events = deque(e for e in self._events if not isinstance(e, BecomeHost | StopHost))
             elif len(self._events) >= EVENTS_MAX:
-                self._drop_oldest()
+                self._make_room(event)
             self._events.append(event)
         for wake in self._wakes:
             try:
@@ -85,10 +98,24 @@ class EventQueue:
                 self._dropped = 0
             return events
 
-    def _drop_oldest(self) -> None:
-        oldest = next(e for e in self._events if not isinstance(e, BecomeHost | StopHost))
-        self._events.remove(oldest)
-        self._dropped += 1
+    def _make_room(self, event: Event) -> None:
+        is_presence = isinstance(event, _PRESENCE)
+        alike = [each for each in self._events if isinstance(each, _PRESENCE) is is_presence]
+        if len(alike) < EVENTS_MAX:
+            return
+        if is_presence:
+            self._drop_presence_pair()
+        else:
+            self._events.remove(next(each for each in alike if not isinstance(each, BecomeHost | StopHost)))
+            self._dropped += 1
+
+    def _drop_presence_pair(self) -> None:
+        """Discard the oldest two presence events that cancel each other out."""
+        first_at: dict[MemberId, int] = {}
+        for at, event in enumerate(self._events):
+            if isinstance(event, _PRESENCE) and first_at.setdefault(event.member, at) != at:
+                del self._events[at], self._events[first_at[event.member]]
+                return
 
 
 @ki_protected
