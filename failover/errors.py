@@ -13,7 +13,7 @@ FailoverError
 ├── Superseded              the game continued without this member; reopen the storage file to rejoin
 ├── FoundedElsewhere        the other computers created a different cluster; join it with a new storage file
 ├── WrongVersion            the cluster needs another version of the game rules, or a newer library
-├── NotAdmitted             the ticket is used up or expired, the host refused, or the game version is wrong
+├── NotAdmitted             the ticket is used up or expired, the host refused, or the game or version differs
 ├── Unreachable             no member responded at the given addresses, or the ticket was revoked
 ├── Closed                  this member is closed or has stopped; no effect
 ├── PortInUse               another program is using the port; choose another, or 0 for any free port
@@ -136,6 +136,8 @@ class NotAdmitted(FailoverError):
     - The ticket is used up or has expired, or the host refused to admit this member. Ask for a new ticket.
     - This program does not support the cluster's version of the game rules. The error message shows the required
       and the supported version. Update the game.
+    - The cluster runs a different game, is full, or is not accepting players (see `StateMachine`). The error
+      message is a sentence that you can show to the player. The ticket is not used up.
     """
 
 

@@ -25,6 +25,7 @@ from failover.node.bootstrap import argument_checks as given
 from failover.node.bootstrap.startup import (
     StartOptions,
     bootstrap_group,
+    check_application,
     check_stored,
     open_identity,
     open_storage,
@@ -45,6 +46,7 @@ from failover.node.runtime.opened_transport import wrap_transport
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.settings import Settings
+from failover.state.application import Application, application_id_of
 from failover.state.cluster_info import Invite, open_invites
 from failover.state.log_records import CloseInvite, RemoveMember
 from failover.state.state_machine import StateMachine, View, WitnessMachine
@@ -514,6 +516,8 @@ async def open_member(
         BadTicket, Unreachable, NotAdmitted: Joining failed. The storage keeps only the member's key.
         WrongVersion: This program does not support the cluster's version of the game rules. The storage is
             unchanged.
+        UsageError: An argument is invalid, or the storage was written under another `application_id`. The storage
+            is unchanged.
         StorageInUse, StorageCorrupt, StorageFailed: The storage could not be opened. It is unchanged.
         StorageMissing: There is nothing to resume, and neither `ticket` nor `create` was given. An empty storage
             file is left behind.
@@ -549,6 +553,9 @@ async def open_member(
     store = open_storage(storage)
     try:
         versions = versions_of(machine, surroundings.level)
+        is_witness = isinstance(machine, WitnessMachine)
+        if not is_witness:
+            check_application(store, application_id_of(machine))
         check_stored(store, versions)
         socket = transport or await open_transport(bind, port, store, group)
         with wrap_transport(socket, settings.net, surroundings) as opened_transport:
@@ -559,7 +566,8 @@ async def open_member(
                 addresses=own_addresses,
                 versions=versions,
                 promise_ceiling_s=settings.timing.promise_ceiling_first_s,
-                is_witness=isinstance(machine, WitnessMachine),
+                is_witness=is_witness,
+                application=Application.of(machine),
             )
             line = None
             if group is not None:

@@ -39,6 +39,7 @@ from failover.errors import ApplyFailed
 from failover.ids import NO_GENERATION, Epoch, LogIndex, Term
 from failover.raft.messages import Entry
 from failover.state import versions
+from failover.state.application import Application, application_id_of
 from failover.state.cluster_info import ClusterInfo
 from failover.state.deduplication import ClientSessions, IdempotencyTable, KeyStatus
 from failover.state.log_records import (
@@ -75,6 +76,10 @@ class Replica:
         """Whether this member is a witness, which keeps no application state."""
         self.versions = versions.versions_of(machine, level)
         """The versions of the game rules and of the library's log format that this program supports."""
+        self.application_id = application_id_of(machine)
+        """The state machine's `application_id`, or "" if it has none. A witness has none."""
+        self.application = Application.of(machine)
+        """The hashes of the application id and of the initial state, which a joiner's hashes must match."""
         self.kinds = versions.kinds_of(level)
         self.client_sessions = ClientSessions()
         self.idempotency_table = IdempotencyTable()

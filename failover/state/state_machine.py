@@ -79,6 +79,16 @@ class StateMachine(Protocol[View]):
     - `migrate(version: int) -> None`: converts the state from `version - 1` to `version`, deterministically. When
       the cluster upgrades, every member calls this method at the same log index, once for each new version. The
       method is also called when a cluster is created with a version above `oldest_version`.
+
+    To control who joins, define any of these (see docs/how-to/control-who-joins.md). A refused joiner gets
+    `NotAdmitted` before it becomes a member or receives any state. Witnesses and returning members are exempt.
+
+    - `application_id: str`: identifies the game, such as "org.example.cards". The cluster refuses a program with
+      another id or with none, and one whose constructor creates a different initial state.
+    - `max_members: int`: the maximum number of members. Disconnected members count, and witnesses do not. The host
+      reads it at each admission, so it may be a property.
+    - `refuse_join() -> str | None`: called on the host before it admits a new member, possibly several times.
+      Return a sentence for the player to refuse the joiner, or None to admit it. It must not change the state.
     """
 
     def apply(self, command: bytes, context: Context) -> bytes:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, Generic
 
+from failover.state.application import max_members_of
 from failover.state.state_machine import Context, StateMachine, View
 from failover.testing.checkers import Violation
 from failover.testing.determinism.check import DETERMINISM_HINT
@@ -40,16 +41,35 @@ class Checked(Generic[View]):
         Args:
             make: A callable that returns a new state machine, such as its class.
             restore_every: Number of commands between snapshot checks.
+
+        Raises:
+            Violation: The two new copies differ, so the constructor is not deterministic.
         """
         self._make, self._restore_every = make, restore_every
         self._machine, self._copy = make(), make()
         self._digest = self._machine.digest()
         self._applied = 0
-        for name in ("version", "oldest_version"):
+        if self._copy.digest() != self._digest:
+            where = difference(self._machine, self._copy) or "the digests differ"
+            raise Violation(
+                f"the constructor of {type(self._machine).__name__} is not deterministic: {where}; create a fixed "
+                "initial state, and draw random numbers in `apply` with `context.random`"
+            )
+        for name in ("version", "oldest_version", "application_id"):
             if hasattr(self._machine, name):
                 setattr(self, name, getattr(self._machine, name))
         if hasattr(self._machine, "migrate"):
             self.migrate = self._migrate
+
+    @property
+    def max_members(self) -> int | None:
+        """The wrapped state machine's current member limit, or None if it has none."""
+        return max_members_of(self._machine)
+
+    def refuse_join(self) -> str | None:
+        """Return the wrapped state machine's reason to refuse a new member, or None if it has none."""
+        refuse_join = getattr(self._machine, "refuse_join", None)
+        return None if refuse_join is None else refuse_join()
 
     def _migrate(self, version: int) -> None:
         for machine in (self._machine, self._copy):

@@ -19,6 +19,7 @@ import trio
 from failover.errors import BadAddress, UsageError
 from failover.ids import MEMBER_ID_SIZE
 from failover.net import host_names
+from failover.state.application import application_id_of, max_members_of
 from failover.state.log_records import NAME_SIZE_MAX
 from failover.state.replica import DIGEST_SIZE_MAX
 from failover.state.state_machine import StateMachine, WitnessMachine
@@ -39,6 +40,7 @@ def check(
     """
     _check_loop()
     _check_machine(machine)
+    _check_admission_rules(machine)
     _check_serve(serve)
     if not _is_name(name):
         raise UsageError(f"name must be a string of 1 to {NAME_SIZE_MAX} bytes in UTF-8")
@@ -134,6 +136,18 @@ def _check_machine(machine: StateMachine) -> None:
     if not isinstance(machine, WitnessMachine):
         for fault in find_defects(machine):
             log.warning("%s.%s", name, fault)
+
+
+def _check_admission_rules(machine: StateMachine) -> None:
+    application_id_of(machine)
+    if not isinstance(getattr(type(machine), "max_members", None), property):  # a property may need a later state
+        max_members_of(machine)
+    refuse_join, name = getattr(machine, "refuse_join", None), f"{type(machine).__name__}.refuse_join"
+    if refuse_join is None:
+        return
+    if not callable(refuse_join) or inspect.iscoroutinefunction(refuse_join):
+        raise UsageError(f"{name} must be a method that is not async, got {refuse_join!r:.80}")
+    _check_call(refuse_join, name, "refuse_join(self)", "the library calls it without arguments")
 
 
 def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str, *arguments: object) -> None:

@@ -132,7 +132,10 @@ class JoinClient:
         finally:
             self.peers.disconnect_as_joiner()
         if isinstance(answer, JoinRefused):
-            raise NotAdmitted(f"the cluster did not admit this member: {displayed_reason(answer.reason)}")
+            reason = displayed_reason(answer.reason)
+            # A reason that starts in lowercase is a clause. Any other reason is a sentence meant for the player.
+            is_clause = not reason or reason[0].islower()
+            raise NotAdmitted(f"the cluster did not admit this member: {reason}" if is_clause else reason)
         return answer
 
     async def _wait_for_decision(self, contacts: Sequence[Contact]) -> JoinAccepted | JoinRefused:

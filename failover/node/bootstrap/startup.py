@@ -41,6 +41,7 @@ from failover.node.runtime.surroundings import Entropy, Surroundings
 from failover.raft.effects import HardState, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
+from failover.state.application import Application
 from failover.state.log_records import RECORDS, Founding, MemberInfo, Versions
 from failover.state.versions import check as check_versions
 from failover.storage.contract import Identity, Storage
@@ -57,6 +58,10 @@ NOTE_KIND = "kind"
 never hosts). If the record is missing, the storage belongs to an ordinary member.
 """
 MEMBER, WITNESS = b"member", b"witness"
+NOTE_APPLICATION = "application"
+"""The key of the metadata record that stores the `application_id` under which the member created or joined its
+cluster. If the record is missing or empty, any application may open the storage.
+"""
 NOTE_PORT = "port"
 """The key of the metadata record that stores the UDP port that this member last used, in ASCII digits."""
 PORT_RETRIES = 25
@@ -118,6 +123,25 @@ def check_stored(storage: Storage, versions: Versions) -> None:
     known = known_cluster(storage)
     if known is not None:
         check_versions(versions, known.version, known.level)
+
+
+def check_application(storage: Storage, application_id: str) -> None:
+    """Raise UsageError if the storage belongs to another application. Record the id in a new storage.
+
+    A storage that was written without an id never gets one. Otherwise, opening it once with the wrong game would
+    lock out the right one.
+    """
+    stored = (storage.get_note(NOTE_APPLICATION) or b"").decode(errors="replace")
+    if stored == application_id:
+        return
+    if storage.get_note(NOTE_CLUSTER) is None:
+        storage.set_note(NOTE_APPLICATION, application_id.encode())
+    elif stored:
+        ours = f"is {application_id!r}" if application_id else "has no application_id"
+        raise UsageError(
+            f"this storage belongs to the application {stored!r}, but this program {ours}; use another storage "
+            "file (this one was not modified)"
+        )
 
 
 async def open_transport(bind: str, port: int, storage: Storage, group: Group | None = None) -> UdpTransport:
@@ -187,6 +211,7 @@ class StartOptions:
     This value applies only to empty storage. Existing storage keeps the limit that it has recorded.
     """
     is_witness: bool
+    application: Application
 
 
 async def bootstrap_group(
@@ -226,8 +251,11 @@ async def open_identity(
     known, rejoined = known_cluster(storage), None
     has_joined = known is None
     peers, incarnation = _open_peers(storage, identity, info, start.ticket, transport, surroundings)
-    kind = JoinAsWitness if start.is_witness else JoinRequest
-    request = kind(NO_INVITE, info.name, info.addresses, start.versions)
+    request = (
+        JoinAsWitness(NO_INVITE, info.name, info.addresses, start.versions)
+        if start.is_witness
+        else JoinRequest(NO_INVITE, info.name, start.application.appended_to(info.addresses), start.versions)
+    )
     join_client = JoinClient(peers, transport, request, surroundings.clock)
     with _mark_if_copied(storage, peers):
         if known is not None:

@@ -20,12 +20,12 @@ action to the host. A joiner is not a member yet, so it contacts a member, which
 
 1. The host refuses the action if the sender is not allowed to request it. The host also refuses if any member's
    library version does not support the action.
-2. For an admission, the host checks the joiner's invite and versions. If joiners need approval, the host also asks
-   the application (see `join_approval`).
+2. For an admission, the host checks the joiner's invite and versions, and the state machine's rules (see
+   `admission`). If joiners need approval, the host also asks the application (see `join_approval`).
 3. The host queues admissions, removals and new invites. It appends all other actions immediately.
 4. The host starts a queued change only after it has applied the previous membership change. The previous change
-   might have used up an invite, so an admission is validated again at this point. A change that cannot start yet
-   stays queued, and does not block later changes.
+   might have used up an invite or the last free seat, so an admission is validated again at this point. A change
+   that cannot start yet stays queued, and does not block later changes.
 
 The queue is not replicated. After a host migration, the senders retransmit their requests to the new host. A host
 never removes itself: it hands over the host role, and its successor performs the removal. When the cluster has
@@ -43,6 +43,7 @@ features that all members support.
 from __future__ import annotations
 
 import logging
+from dataclasses import replace
 
 from failover import messages
 from failover.errors import MalformedBytes
@@ -50,11 +51,13 @@ from failover.ids import LogIndex, MemberId, SecretKey, mutable
 from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.crypto.noise import is_usable
 from failover.net.secrets import Secrets
+from failover.node.membership import admission
 from failover.node.membership.absent_members import AbsentMembers
 from failover.node.membership.join_approval import Decision, JoinApproval
 from failover.node.requests.host_session import HostSession
 from failover.node.runtime.context import NodeContext
 from failover.raft.membership import Membership
+from failover.state.application import without_description
 from failover.state.cluster_info import ADMITTED, MEMBERS_MAX, ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
@@ -278,13 +281,22 @@ class MembershipChanges:
             )
         elif action.invite in self._closing or not cluster_info.admits(action, self._surroundings.unix_time()):
             self._session.refuse(caller, "the invite is used up, expired or closed; ask for a new ticket")
-        elif (
-            reason := incompatibility(action.info.versions, cluster_info.version, cluster_info.level)
-        ) is not None:
+        elif (reason := self._unsuitability(action, cluster_info)) is not None:
             self._session.refuse(caller, reason)
         else:
             return False
         return True
+
+    def _unsuitability(self, action: Admit, cluster_info: ClusterInfo) -> str | None:
+        """Return the reason to refuse a joiner that has a valid invite, or None if there is none."""
+        wrong_version = incompatibility(action.info.versions, cluster_info.version, cluster_info.level)
+        if isinstance(action, AdmitWitness) or action.info.member in cluster_info.former:
+            return wrong_version
+        return (
+            admission.application_mismatch(self._replica, action.info.addresses)
+            or wrong_version
+            or admission.refusal_reason(self._context, action.info)
+        )
 
     def _has_other_witness(self, joiner: MemberId) -> bool:
         """Return whether the cluster has a witness (tie-breaking voter) other than the joiner.
@@ -320,7 +332,15 @@ class MembershipChanges:
             return bool(is_full)
         learners = membership.learners | {action.info.member}
         witnesses = frozenset({action.info.member} if isinstance(action, AdmitWitness) else ())
-        return self._change(membership.voters, learners, self._record(caller, action), witnesses)
+        record = self._record(caller, replace(action, info=without_description(action.info)))
+        is_appended = self._change(membership.voters, learners, record, witnesses)
+        if is_appended and admission.starts_differently(self._replica, action.info):
+            # A game without an application id is only warned. It might overwrite its initial state with its first
+            # command, and such games worked before initial states were compared.
+            log.warning(
+                "admitting %s despite a problem: %s", action.info.sanitized().name, admission.DIFFERENT_START
+            )
+        return is_appended
 
     def _activate(self, member: MemberId) -> bool:
         """Make an evicted member a learner again. Return False if the caller should try again later."""

@@ -8,6 +8,7 @@ from failover.errors import FailoverError, Refused
 from failover.ids import MemberId
 from failover.messages import WIRE, JoinAccepted, JoinAsWitness, JoinPending, JoinRefused, JoinRequest
 from failover.net.frames import MESSAGE_SIZE_MAX
+from failover.node.membership.admission import REASON_SIZE_MAX, application_mismatch
 from failover.node.requests.client import RequestClient, Undecided
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
@@ -15,7 +16,6 @@ from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, AdmitWitness, MemberInfo
 
 JOINERS_MAX = 16
-REASON_SIZE_MAX = 200
 
 
 @ki_protected
@@ -36,9 +36,18 @@ class Joiners:
             self._send(
                 joiner, JoinRefused("the join request's invite does not match the ticket that was used to connect")
             )
+        elif (reason := self._application_mismatch(joiner, request)) is not None:
+            self._send(joiner, JoinRefused(reason))
         elif joiner not in self._pending and len(self._pending) < JOINERS_MAX:
             self._pending.add(joiner)
             self._context.nursery.start_soon(self._forward_to_host, joiner, request)
+
+    def _application_mismatch(self, joiner: MemberId, request: JoinRequest) -> str | None:
+        """Check the joiner's application id here as well, because a host with an older library cannot."""
+        replica = self._context.replica
+        if not replica.application_id or replica.cluster_info is None or joiner in replica.cluster_info.former:
+            return None
+        return application_mismatch(replica, request.addresses)
 
     async def _forward_to_host(self, joiner: MemberId, request: JoinRequest) -> None:
         info = MemberInfo(joiner, request.name, request.addresses[:8], request.versions)

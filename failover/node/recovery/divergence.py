@@ -82,9 +82,9 @@ class DivergenceCheck:
         if not self._has_warned:
             self._has_warned = True
             log.warning(
-                "the states of two members differ at entry %d; either `apply` is not deterministic, or "
-                "the application modified the object that `view` returned; use `failover.testing.Checked` "
-                "to find the command that causes the difference",
+                "the states of two members differ at entry %d; either `apply` or the state machine's "
+                "constructor is not deterministic, or the application modified the object that `view` "
+                "returned; use `failover.testing.Checked` to find the cause",
                 index,
             )
         if sender == loop.engine.view.leader:

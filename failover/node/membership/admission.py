@@ -1,0 +1,76 @@
+"""Applies the application's own rules to a new member: its id, its initial state, `refuse_join` and the limit.
+
+Each refusal is a complete sentence, because the joiner's program shows it to the player.
+"""
+
+from __future__ import annotations
+
+import logging
+
+from failover.node.runtime.context import NodeContext
+from failover.state.application import Application, max_members_of
+from failover.state.log_records import MemberInfo
+from failover.state.replica import Replica
+
+log = logging.getLogger("failover")
+
+REASON_SIZE_MAX = 200
+DIFFERENT_START = (
+    "The two copies of the game start from different states: they are different builds, or the state machine's "
+    "constructor is not deterministic (draw random numbers in `apply`, with `context.random`)."
+)
+
+
+def application_mismatch(replica: Replica, addresses: tuple[str, ...]) -> str | None:
+    """Return the reason to refuse a joiner that runs another application, given its request's address list.
+
+    Witnesses and joiners with an older library do not describe their application, and are never refused here.
+    """
+    claimed = Application.claimed_in(addresses)
+    if claimed is None or claimed.id_hash == replica.application.id_hash:
+        return None
+    which = f" ({replica.application_id})" if replica.application_id else ""
+    return f"This invitation is for a different game{which}."
+
+
+def refusal_reason(context: NodeContext, joiner: MemberInfo) -> str | None:
+    """Return the reason why the host's state machine refuses a new member, or None if it may join.
+
+    A bug in `refuse_join` or `max_members` refuses the joiner and is logged. Stopping the member instead would let
+    the joiner's retries stop one host after another.
+    """
+    if context.replica.application_id and starts_differently(context.replica, joiner):
+        return DIFFERENT_START
+    try:
+        return _ask_machine(context)
+    except Exception:
+        log.exception("refusing %s because refuse_join or max_members failed", joiner.sanitized().name)
+        return "The game could not admit you because of an error on the host."
+
+
+def starts_differently(replica: Replica, joiner: MemberInfo) -> bool:
+    """Return whether the joiner's initial state is known to differ from this member's.
+
+    Programs that support different versions of the rules may compute their digests differently, so their initial
+    states cannot be compared.
+    """
+    ours, theirs = replica.application, Application.claimed_in(joiner.addresses)
+    if (joiner.versions.oldest, joiner.versions.newest) != (replica.versions.oldest, replica.versions.newest):
+        return False
+    return (
+        theirs is not None and bool(ours.state_hash and theirs.state_hash) and ours.state_hash != theirs.state_hash
+    )
+
+
+def _ask_machine(context: NodeContext) -> str | None:
+    machine, cluster_info = context.replica.machine, context.replica.cluster_info
+    refuse_join = getattr(machine, "refuse_join", None)
+    if refuse_join is not None and (reason := refuse_join()) is not None:
+        if not isinstance(reason, str):
+            raise TypeError(f"refuse_join must return a string or None, got {reason!r:.80}")
+        return reason[:REASON_SIZE_MAX].encode(errors="replace").decode() or "The game is not accepting players."
+    limit, membership = max_members_of(machine), context.loop.engine.view.membership
+    assert cluster_info is not None and membership is not None
+    if limit is not None and len(cluster_info.members.keys() - membership.witnesses) >= limit:
+        return f"The game is full ({limit} {'player' if limit == 1 else 'players'})."
+    return None
