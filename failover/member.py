@@ -37,6 +37,7 @@ from failover.node.discovery import short_codes as codes
 from failover.node.discovery.short_codes import CODE_S, INVITE_GRACE_S
 from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import Serve
+from failover.node.membership.presence import MemberPresence
 from failover.node.node import Node
 from failover.node.recovery.generations import Loss
 from failover.node.requests.unreliable import Unreliable
@@ -101,6 +102,14 @@ class Member(Generic[View]):
         """
         session = self._parts.server.session
         return session.epoch if session is not None and session.is_running() else None
+
+    @property
+    def members(self) -> tuple[MemberPresence, ...]:
+        """Every member of the cluster, including this one, in the order in which they joined.
+
+        This is the same list as `Host.members`, but it is available on every member and may lag behind the host's.
+        """
+        return self._parts.presence.members
 
     def status(self) -> Status:
         """Return an immutable report on this member's status and on what it knows about the other members."""

@@ -35,6 +35,7 @@ from failover.net.sockets import Transport
 from failover.node.bootstrap.group import Group
 from failover.node.discovery.short_codes import CODE_S
 from failover.node.hosting.host import Host
+from failover.node.membership.presence import MemberPresence
 from failover.node.recovery.generations import Loss
 from failover.node.requests.unreliable import Unreliable, check_unreliable
 from failover.node.runtime.call_result import CallResult, is_in_asyncio
@@ -206,6 +207,11 @@ class MemberThread(Generic[View]):
     def is_host(self) -> bool:
         """Whether this member is the host right now."""
         return self._member.is_host
+
+    @property
+    def members(self) -> tuple[MemberPresence, ...]:
+        """Every member of the cluster, and whether it is connected. See `Member.members`."""
+        return self._member.members
 
     @property
     def epoch(self) -> Epoch | None:

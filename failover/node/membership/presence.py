@@ -48,7 +48,7 @@ KEEPALIVE_GAP_S = NetTimings().keepalive_s + NetTimings().silence_s
 
 @dataclass(frozen=True, slots=True)
 class MemberPresence:
-    """A member of the cluster and whether it is connected, as listed in `Host.members`."""
+    """A member of the cluster and whether it is connected, as listed in `Host.members` and `Member.members`."""
 
     id: MemberId
     """The member's id, which is also the `sender` of its requests."""
@@ -57,7 +57,7 @@ class MemberPresence:
     is_witness: bool
     """Whether the member is a witness, which votes but does not run the game."""
     is_connected: bool
-    """Whether the latest presence event about the member was `MemberConnected`. True for the host itself."""
+    """Whether the latest presence event about the member was `MemberConnected`. True for the local member."""
 
 
 @ki_protected
@@ -68,12 +68,11 @@ class Presence:
         self._context = context
         self._me, self._loop, self._engine = context.me, context.loop, context.loop.engine
         self._connected: dict[MemberId, str] = {}
-        """The other members that are connected, with their names."""
+        """The other members that are connected, with their names. Replaced on each change, never modified."""
         self._disconnected_at: dict[MemberId, float] = {}
         self._witnesses: frozenset[MemberId] = frozenset()
-        self._members: tuple[MemberPresence, ...] = ()
-        self._members_source: object = None
-        """The `ClusterInfo` from which `_members` was built, or None if `_members` is out of date."""
+        self._cache: tuple[object, tuple[MemberPresence, ...]] = (None, ())
+        """The values from which `members` was last built, and the result."""
 
         self._leader: MemberId | None = None
         self._term = Term(0)
@@ -91,17 +90,20 @@ class Presence:
 
     @property
     def members(self) -> tuple[MemberPresence, ...]:
-        """Every member as of the applied log, in the order in which they joined."""
-        cluster_info = self._context.replica.cluster_info
-        if cluster_info is not None and cluster_info is not self._members_source:
-            self._members_source = cluster_info
-            self._members = tuple(
-                MemberPresence(
-                    each, info.name, each in self._witnesses, each == self._me or each in self._connected
-                )
+        """Every member as of the applied log, in the order in which they joined. Any thread may read this."""
+        sources = cluster_info, connected, witnesses = (
+            self._context.replica.cluster_info,
+            self._connected,
+            self._witnesses,
+        )
+        built_from, members = self._cache
+        if cluster_info is not None and sources != built_from:
+            members = tuple(
+                MemberPresence(each, info.name, each in witnesses, each == self._me or each in connected)
                 for each, info in cluster_info.members.items()
             )
-        return self._members
+            self._cache = sources, members
+        return members
 
     async def run(self) -> NoReturn:
         """Check for timeouts, and retransmit unacknowledged messages."""
@@ -121,7 +123,7 @@ class Presence:
         now = self._loop.clock()
         if view.membership is not None and not view.membership.witnesses <= self._witnesses:
             # A departing witness leaves the Raft membership before its removal is applied, so never forget one.
-            self._witnesses, self._members_source = self._witnesses | view.membership.witnesses, None
+            self._witnesses |= view.membership.witnesses
         if self._last_leader is not None and self._last_leader[1] == view.crashed_term:
             self.disconnect(self._last_leader[0])
             self._last_leader = None
@@ -166,8 +168,10 @@ class Presence:
     def disconnect(self, member: MemberId) -> None:
         """Emit `MemberDisconnected` if the member is connected."""
         if member in self._connected:
-            self._disconnected_at[member], self._members_source = self._loop.clock(), None
-            self._context.events.put(MemberDisconnected(member, self._connected.pop(member)))
+            event = MemberDisconnected(member, self._connected[member])
+            self._connected = {each: name for each, name in self._connected.items() if each != member}
+            self._disconnected_at[member] = self._loop.clock()
+            self._context.events.put(event)
 
     # --- decisions ---
 
@@ -188,7 +192,7 @@ class Presence:
             if not self._is_connected(member, now, is_closing=member in closing):
                 self.disconnect(member)
             elif member not in self._connected:
-                self._connected[member], self._members_source = info.name, None
+                self._connected = {**self._connected, member: info.name}
                 self._context.events.put(MemberConnected(member, info.name))
         if self._leader == self._me:
             self._publish(now)

@@ -60,6 +60,7 @@ async def test_every_member_reports_every_other_member_once(world):
         for number, each in enumerate(players, 1)
     )
     assert hosts.host.members is hosts.host.members
+    assert {each.member.members for each in players} == {hosts.host.members}
 
 
 @pytest.mark.parametrize("victim", [0, 1, 3], ids=["host", "voter", "learner"])
