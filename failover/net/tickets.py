@@ -9,6 +9,7 @@ one.
 from __future__ import annotations
 
 import base64
+import ipaddress
 from dataclasses import replace
 from hashlib import blake2s
 from struct import Struct, error
@@ -127,6 +128,21 @@ class Ticket:
             kept = kept[:-1]
             text = replace(self, contacts=kept).text()
         return text
+
+    def with_issuer_at(self, ip: str) -> Ticket:
+        """Return a ticket whose first contact, the member that issued it, can also be reached at `ip`.
+
+        The port is taken from that member's first LAN address, because a router may map a public address to
+        another port. A loopback `ip` is ignored, because the ticket may be passed on to another computer.
+        """
+        issuer = self.contacts[0]
+        room = ADDRESSES_PER_CONTACT_MAX - len(issuer.names)
+        is_known = any(each.ip == ip for each in issuer.addresses)
+        if is_known or not issuer.addresses or ipaddress.ip_address(ip).is_loopback:
+            return self
+        port = min(issuer.addresses, key=lambda each: addresses.kind_of(each) != "lan").port
+        moved = replace(issuer, addresses=(Address(ip, port), *issuer.addresses)[:room])
+        return replace(self, contacts=(moved, *self.contacts[1:]))
 
     @classmethod
     def parse(cls, text: str) -> Ticket:

@@ -79,6 +79,8 @@ class CodeClient:
     ) -> None:
         self.counters: Counter[str] = Counter()
         self.ticket: str | None = None
+        self.server: Address | None = None
+        """The address that `ticket` came from."""
         self._code = code.encode()
         self._entropy = entropy
         self._transmit = transmit
@@ -130,7 +132,7 @@ class CodeClient:
             elif kind == ANSWER and trial.key is None:
                 self._on_answer(trial, body, source, now)
             elif kind == TICKET and trial.key is not None:
-                self.ticket = open_untrusted(trial.key, nonce, body)
+                self.ticket, self.server = open_untrusted(trial.key, nonce, body), source
             else:
                 raise MalformedBytes("out of turn")
         except MalformedBytes as error:

@@ -219,8 +219,10 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
                 seeker.datagram_received(*datagram, world.clock())
     finally:
         rendezvous.close()
-    if seeker.ticket is not None:
-        return seeker.ticket
+    if seeker.ticket is not None and seeker.server is not None:
+        # The member may have changed networks since it last read its own addresses. The address that has just
+        # answered is known to work.
+        return Ticket.parse(seeker.ticket).with_issuer_at(seeker.server.ip).text()
     if seeker.server_count:
         raise Unreachable(
             "a different short code is open on this network, so the code that you entered may be mistyped "

@@ -9,6 +9,7 @@ import trio
 
 from failover.errors import OutcomeUnknown, Refused, UsageError
 from failover.net.crypto.handshake import INVITE_ID_SIZE
+from failover.net.tickets import Ticket
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.requests.client import RequestClient
@@ -54,11 +55,16 @@ class Invites:
             await self._reads.barrier()
         if in_time.cancelled_caught:
             raise OutcomeUnknown("cannot create a ticket, because no host responded in time; try again")
+        await self._own_address.refresh()
         cluster_info = self._context.replica.cluster_info
         # Prefer the invite from the replicated state, because its expiry time was set by the host's clock.
         if cluster_info is not None:
             invite = cluster_info.invites.get(invite.invite, invite)
-        return self._directory.ticket(invite, self._own_address.info()).text()
+        return self.ticket(invite).text()
+
+    def ticket(self, invite: OpenInvite) -> Ticket:
+        """Build a ticket for an invite from the current members and addresses."""
+        return self._directory.ticket(invite, self._own_address.info())
 
     async def _ask(self, asked: OpenInviteFor) -> OpenInvite:
         """Ask the host to open the invite, and return the invite.

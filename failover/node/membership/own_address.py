@@ -59,6 +59,11 @@ class OwnAddress:
         self._observed_public_address: tuple[Address | None, float] = (None, 0.0)
         self._announcements = TokenBucket(UPDATES_PER_S, UPDATES_BURST, clock())
 
+    @property
+    def local(self) -> tuple[Address, ...]:
+        """The addresses of this computer's network interfaces, as of the latest `refresh`."""
+        return self._local
+
     def info(self) -> MemberInfo:
         """Return this member's info with its configured, local and public addresses."""
         local = list(map(str, self._local))
@@ -82,9 +87,10 @@ class OwnAddress:
                 await trio.sleep(RETRY_DELAY_S)
             else:
                 await trio.sleep(POLL_INTERVAL_S)
-            await self._poll()
+            await self.refresh()
 
-    async def _poll(self) -> None:
+    async def refresh(self) -> None:
+        """Read this member's local and public addresses again."""
         now, local = self._clock(), await _own_addresses(self._transport)
         if local != self._local:
             self._local = local

@@ -7,17 +7,19 @@ import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import field, replace
 from functools import partial
+from itertools import islice
 from typing import NoReturn
 
 import trio
 
+from failover.errors import Unreachable
 from failover.ids import Generation, MemberId, mutable
 from failover.messages import INTRODUCED_MAX, WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
 from failover.net.addresses import ADDRESSES_MAX, Address
 from failover.net.host_names import HostName
 from failover.net.peers import Peers
 from failover.net.secrets import SECRETS_MAX, Secrets
-from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
+from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, CONTACTS_MAX, Contact, Ticket
 from failover.node.bootstrap.join_client import NOTE_CLUSTER
 from failover.node.bootstrap.startup import StartupState
 from failover.node.discovery.dns_cache import DnsCache
@@ -103,6 +105,8 @@ class PeerDirectory:
         self.names = names
         self.lan_addresses: Callable[[MemberId], Addresses] = lambda member: ()
         """A callback that returns the addresses that a given member has announced on the LAN."""
+        self.is_present: Callable[[MemberId], bool] = self._engine.is_connected
+        """A callback that returns whether a given member is running and reachable."""
         self._introduced: dict[MemberId, MemberInfo] = {}
         """Members that this member learned about by asking a peer for its member list.
 
@@ -356,18 +360,22 @@ class PeerDirectory:
     def ticket(self, invite: OpenInvite, me: MemberInfo) -> Ticket:
         """Build the ticket for an invite.
 
-        The ticket lists this member as the first contact, and up to three other members as fallbacks.
+        The ticket lists this member as the first contact, and up to three other members as fallbacks. Members that
+        are present come first. An absent member is listed only if there is room, in case it returns.
+
+        Raises Unreachable if no member has an address.
         """
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
-        others = [
-            contact_of(info)
-            for info in self._context.active_members().values()
-            if info.member != self._id and (info.parsed_addresses() or info.parsed_names())
-        ]
+        others = [info for info in self._context.active_members().values() if info.member != self._id]
+        others.sort(key=lambda info: not self.is_present(info.member))
+        usable = (each for each in map(contact_of, (me, *others)) if each.addresses or each.names)
+        contacts = tuple(islice(usable, CONTACTS_MAX))
+        if not contacts:
+            raise Unreachable("cannot create a ticket, because no member has an address; pass `addresses`")
         return Ticket(
             cluster=cluster_info.cluster,
-            contacts=(contact_of(me), *others[:3]),
+            contacts=contacts,
             entry_key=cluster_info.secrets[0].entry_key,
             invite_id=invite.invite,
             invite_secret=invite.secret,
