@@ -40,8 +40,6 @@ The host normally polls every 50 ms. A gap this long means that the computer was
 The timer is reset to the value that it had before the gap.
 """
 
-Present = Callable[[], frozenset[bytes] | None]
-"""A callback that returns the IDs of the connected members, or None until `open_member` has finished."""
 IsPaused = Callable[[], bool]
 """A callback that returns True while the local player has paused the bots."""
 
@@ -62,7 +60,7 @@ class Pace:
     """
     poll_ms: int = 50
     """Interval at which the host polls the table for changes."""
-    watch_ms: int = 1_000
+    watch_ms: int = 250
     """Interval between checks for disconnected players."""
 
 
@@ -166,14 +164,11 @@ def watch(table: Table, present: frozenset[bytes]) -> Command | None:
     return None
 
 
-def server(
-    pace: Pace, present: Present, is_paused: IsPaused = lambda: False
-) -> Callable[[failover.Host], Awaitable[None]]:
+def server(pace: Pace, is_paused: IsPaused = lambda: False) -> Callable[[failover.Host], Awaitable[None]]:
     """Return the function that performs the host's duties. Pass it to `open_member` as `serve`.
 
     Args:
         pace: The delays for the host's automatic actions.
-        present: A callback that returns the IDs of the connected members.
         is_paused: A callback that returns True while the local player has paused the game. Pausing works only in a
             solo game, so that one player cannot keep other players waiting.
     """
@@ -182,7 +177,7 @@ def server(
         host.propose(encode_order(Order(HostChanged(host.id))))
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_run_timer_and_bots, host, pace, is_paused)
-            nursery.start_soon(_monitor_connections, host, pace, present)
+            nursery.start_soon(_monitor_connections, host, pace)
             async for request in host.requests():
                 await _propose_request(request)
 
@@ -228,11 +223,10 @@ async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaus
             await trio.sleep(pace.poll_ms / 1_000)
 
 
-async def _monitor_connections(host: failover.Host, pace: Pace, present: Present) -> NoReturn:
+async def _monitor_connections(host: failover.Host, pace: Pace) -> NoReturn:
     """Keep the seats' connection status up to date. Canceled when this member stops hosting."""
     while True:
-        members = present()
-        command = None if members is None else watch(_table(host), members)
+        command = watch(_table(host), frozenset(each.id for each in host.members if each.is_connected))
         if command is None or not await _try_commit(host, command):
             await trio.sleep(pace.watch_ms / 1_000)
 

@@ -91,11 +91,6 @@ async def open_session(
     recorder = GameRecorder()
     records = (recorder,) if config.save_replay is not None else ()
     machine = Hexhold(*records, config.journal, agreement)
-    opened: list[failover.Member] = []
-
-    def present() -> frozenset[bytes] | None:
-        return connected_members(opened[0]) if opened else None
-
     async with (
         _saving_replays(machine, recorder, config.save_replay),
         failover.open_member(
@@ -103,7 +98,7 @@ async def open_session(
             storage=config.data / STORAGE,
             ticket=config.ticket,
             create=config.create,
-            serve=server(config.pace, present),
+            serve=server(config.pace),
             name=config.name,
             port=config.port,
             bind=config.bind,
@@ -111,7 +106,6 @@ async def open_session(
         ) as member,
         trio.open_nursery() as nursery,
     ):
-        opened.append(member)
         nursery.start_soon(_exchange_digests, member, agreement)
         yield member
         nursery.cancel_scope.cancel()
@@ -163,11 +157,6 @@ def _save(recorder: GameRecorder, path: Path) -> None:
     if replay is not None:
         replay.save(path)
         log.info("saved replay to %s%s", path, " (truncated at the recording limit)" if replay.is_cut else "")
-
-
-def connected_members(member: failover.Member) -> frozenset[bytes]:
-    """Return the IDs of the connected members, including this one."""
-    return frozenset(each.member for each in member.status().members if each.is_connected)
 
 
 async def run_until_signal(work: Callable[[], Awaitable[None]]) -> None:

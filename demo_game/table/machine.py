@@ -97,8 +97,11 @@ class Hexhold:
     In version 2 of the rules and later, `apply` has one extra step: it records the first host as the table's
     creator. A replay skips this step, because it calls `apply_order_untrusted` directly. Skipping it is harmless,
     because the replay's initial state already includes the creator.
+
+    There is no `max_members`: a member that finds every seat taken stays as a spectator.
     """
 
+    application_id = "org.failover.hexhold"
     version = VERSION
     oldest_version = 1
 

@@ -21,7 +21,7 @@ from demo_game.play.home_folder import STORAGE, has_game, remove_game
 from demo_game.play.host_function import server
 from demo_game.play.player import Player
 from demo_game.play.recorder import GameRecorder
-from demo_game.play.session import SessionConfig, connected_members
+from demo_game.play.session import SessionConfig
 from demo_game.replay.replay import Replay
 from demo_game.table.agreement import Agreement
 from demo_game.table.commands import Accepted, Chat, Command, Join, Leave, Reply
@@ -86,7 +86,6 @@ class Link:
         self._setup_commands = setup_commands
         self._member: failover.MemberThread | None = None
         self._opening_member: failover.MemberThread | None = None
-        self._inner: list[failover.Member] = []
         self._player: Player | None = None
         self._secret = secrets.token_bytes(32)
         self._requests = Requests(opening.journal, wake)
@@ -112,15 +111,7 @@ class Link:
         thread.start()
 
     def _open(self) -> None:
-        opening, inner = self.opening, self._inner
-        inner.clear()
-
-        def present() -> frozenset[bytes] | None:
-            return connected_members(inner[0]) if inner else None
-
-        async def note(member: failover.Member) -> None:
-            inner.append(member)
-
+        opening = self.opening
         for link in self._after:
             link.join(5.0)
         self._after = ()
@@ -131,7 +122,7 @@ class Link:
             "storage": opening.data / STORAGE,
             "ticket": opening.ticket,
             "create": opening.create,
-            "serve": server(opening.pace, present, lambda: self.is_paused),
+            "serve": server(opening.pace, lambda: self.is_paused),
             "name": called,
             "port": opening.port,
             "bind": opening.bind,
@@ -152,7 +143,6 @@ class Link:
                 remove_game(opening.data)
             self.error = opening_error(error)
         else:
-            member.run(note)
             self._player = Player(member.id, opening.name, secret=self._secret)
             opening.journal.write("player", member=member.id.hex(), name=opening.name)
             self._member = member
@@ -436,11 +426,18 @@ class Link:
                 self.toasts.append(
                     f"{name} joined as a witness. A two-player game now continues if one player crashes."
                 )
+            case failover.MemberDisconnected(member, name) if self._is_witness(member):
+                # A disconnected player is marked as away on their seat, but a witness has no seat.
+                self.toasts.append(f"{name} disconnected. A two-player game now pauses if one player crashes.")
             case failover.MemberLeft(name=name, was_removed=True):
                 self.toasts.append(f"{name} was removed from the table. Existing tickets no longer work.")
                 self._invitation.mark_revoked()
             case _:
                 pass
+
+    def _is_witness(self, member: failover.MemberId) -> bool:
+        members = self._member.members if self._member is not None else ()
+        return any(each.id == member and each.is_witness for each in members)
 
     def _reopen(self) -> None:
         """Close and reopen the member, to rejoin a game that the other players continued without it."""

@@ -88,7 +88,7 @@ def write_replay(path: Path) -> None:
 async def write_storage(path: Path) -> None:
     """Play a solo game against two bots, and close the member in the middle of the game."""
     storage = failover.SqliteStorage(path, machine=lambda: None)  # so that any computer can open the file
-    serve = server(Pace(bot_delay_ms=0), lambda: None)
+    serve = server(Pace(bot_delay_ms=0))
     async with failover.open_member(
         Hexhold(), storage=storage, create=True, name="Ada", serve=serve, bind="127.0.0.1"
     ) as member:

@@ -15,6 +15,7 @@ import pytest
 import trio
 import trio.testing
 
+import failover
 from demo_game.play.host_function import Pace, server
 from demo_game.play.journal import Journal, parsed
 from demo_game.play.player import Player, play
@@ -71,7 +72,7 @@ class Cluster:
         self.term += 1
         self.resumed = trio.current_time()
         with trio.move_on_after(seconds):
-            await server(pace, lambda: self.present, is_paused)(Host(self, member))  # type: ignore[arg-type]
+            await server(pace, is_paused)(Host(self, member))  # type: ignore[arg-type]
         self.time, self.resumed = self.cluster_time(), math.inf
 
     @property
@@ -98,6 +99,10 @@ class Host:
     @property
     def state(self) -> Table:
         return self.cluster.table
+
+    @property
+    def members(self) -> list[failover.MemberPresence]:
+        return [failover.MemberPresence(each, "", False, each in self.cluster.present) for each in MEMBERS]
 
     @property
     def time(self) -> float:

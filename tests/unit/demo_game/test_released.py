@@ -40,7 +40,7 @@ async def test_unfinished_saved_game_can_be_resumed(stored: Path, tmp_path: Path
     shutil.copyfile(stored, tmp_path / "game.db")
     for _ in range(2):
         storage = failover.SqliteStorage(tmp_path / "game.db", machine=lambda: None)
-        serve = server(Pace(bot_delay_ms=0), lambda: None)
+        serve = server(Pace(bot_delay_ms=0))
         async with failover.open_member(Hexhold(), storage=storage, serve=serve, bind="127.0.0.1") as member:
             await member.read_barrier()
 

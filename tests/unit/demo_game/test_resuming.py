@@ -33,7 +33,7 @@ class Evening:
 
     async def open(self, name: str, **options: Any) -> Player:
         saved = self._saved.setdefault(name, {"storage": MemoryStorage()})
-        serve = server(Pace(), lambda: None)
+        serve = server(Pace())
         player = await self._world.open(machine=Hexhold(), serve=serve, name=name, **saved, **options)
         saved["at"] = player.address
         return player
