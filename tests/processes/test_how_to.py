@@ -57,6 +57,12 @@ def test_new_rules_take_effect_once_every_member_has_updated(tmp_path):
     assert run_example("change-the-rules.md", tmp_path) == expected
 
 
+def test_the_host_refuses_another_game_a_third_player_and_a_latecomer(tmp_path):
+    page = (HOW_TO / "control-who-joins.md").read_text(encoding="utf-8")
+    [expected] = re.findall(r"It prints:\n\n```\n(.*?)```", page, re.DOTALL)
+    assert run_example("control-who-joins.md", tmp_path) == expected
+
+
 def test_three_counters_over_tcp_continue_when_the_host_is_killed(tmp_path):
     for name, text in zip(("tcp.py", "play.py"), examples("bring-your-own-transport.md"), strict=True):
         (tmp_path / name).write_text(text, encoding="utf-8")
