@@ -21,6 +21,9 @@ No reply is larger than its request, so a server cannot be used to amplify a flo
 
 A code can also be *listed*, which makes it public on the LAN. A client finds listed codes by broadcasting LIST.
 Each server with a listed code replies with LISTED, which contains the code and a title. Other servers ignore LIST.
+The end of the query's nonce selects one application (see `list_nonce`). A server that has the requested
+application id replies with MATCHED instead of LISTED. The client can then tell it from an older server, which
+replies to every query.
 
 Neither side does any I/O: both send through a `transmit` callback. docs/explanation/short-codes.md explains the
 design.
@@ -44,8 +47,18 @@ if TYPE_CHECKING:
 
 MAGIC = b"foc\x01"
 """The prefix of every datagram. Its last byte is the protocol version."""
-SEEK, HERE, OPEN, ANSWER, CONFIRM, TICKET, LIST, LISTED = range(1, 9)
-SIZES = {SEEK: 64, HERE: 40, OPEN: 128, ANSWER: 56, CONFIRM: 1152, TICKET: 1152, LIST: 136, LISTED: 136}
+SEEK, HERE, OPEN, ANSWER, CONFIRM, TICKET, LIST, LISTED, MATCHED = range(1, 10)
+SIZES = {
+    SEEK: 64,
+    HERE: 40,
+    OPEN: 128,
+    ANSWER: 56,
+    CONFIRM: 1152,
+    TICKET: 1152,
+    LIST: 136,
+    LISTED: 136,
+    MATCHED: 136,
+}
 """The exact size of each kind of datagram, in bytes.
 
 No reply is larger than its request, so an attacker cannot use a server to amplify a flood.
@@ -66,11 +79,15 @@ _CONTENT = {
     CONFIRM: MAC_SIZE,
     LIST: 0,
     LISTED: _CODE_SIZE + 1 + TITLE_SIZE_MAX,
+    MATCHED: _CODE_SIZE + 1 + TITLE_SIZE_MAX,
 }
 """The size of the body for each kind of datagram, in bytes.
 
 The body is the part between the nonce and the zero padding. TICKET has no entry, because it has no padding.
 """
+_FILTER_MARK = b"game"
+_RANDOM_SIZE = 8
+"""The number of random bytes at the start of a LIST query's nonce."""
 INFINITE = float("inf")
 
 Transmit = Callable[[bytes, Address], None]
@@ -93,6 +110,29 @@ def split_untrusted(data: bytes) -> tuple[int, bytes, bytes]:
     if data.count(0, end) != len(data[end:]):
         raise MalformedBytes("padding")
     return kind, data[_HEADER:_BODY], data[_BODY:end]
+
+
+def list_nonce(entropy: Entropy, application_id: str) -> bytes:
+    """Create the nonce of a LIST query for the games with this application id, or without an id if it is "".
+
+    The filter is part of the nonce because older servers drop a query that differs in any other byte.
+    """
+    return entropy(_RANDOM_SIZE) + _filter(application_id)
+
+
+def listing_kind(nonce: bytes, application_id: str) -> int | None:
+    """Return the kind of reply that a server with this application id sends to a LIST query, or None for none."""
+    wanted = nonce[_RANDOM_SIZE:]
+    if not wanted.startswith(_FILTER_MARK):
+        return LISTED  # an older client, which has no filter and knows no other kind of reply
+    if wanted != _filter(application_id):
+        return None
+    return MATCHED if application_id else LISTED
+
+
+def _filter(application_id: str) -> bytes:
+    name = b"failover application" + application_id.encode(errors="replace")
+    return _FILTER_MARK + blake2s(name, digest_size=NONCE_SIZE - _RANDOM_SIZE - len(_FILTER_MARK)).digest()
 
 
 def listing(code: str, title: str) -> bytes:

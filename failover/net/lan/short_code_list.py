@@ -17,9 +17,10 @@ from failover.net.lan.short_code_exchange import (
     INFINITE,
     LIST,
     LISTED,
-    NONCE_SIZE,
+    MATCHED,
     Entropy,
     datagram,
+    list_nonce,
     split_listing_untrusted,
     split_untrusted,
 )
@@ -55,15 +56,28 @@ class CodeLister:
         entropy: Returns the given number of random bytes.
         call: Broadcasts a datagram to the LAN.
         now: The start time of the search.
+        application_id: The application whose games to list, or "" for the games that have no id.
+        include_legacy: Whether to accept the replies of older servers, which ignore `application_id`.
     """
 
-    def __init__(self, *, within_s: float, entropy: Entropy, call: Callable[[bytes], None], now: float) -> None:
+    def __init__(
+        self,
+        *,
+        within_s: float,
+        entropy: Entropy,
+        call: Callable[[bytes], None],
+        now: float,
+        application_id: str = "",
+        include_legacy: bool = False,
+    ) -> None:
         self.counters: Counter[str] = Counter()
         """The number of dropped datagrams, by reason."""
         self.over_at = now + within_s
         """The time at which the search ends. `games` does not change after that."""
         self._broadcast = call
-        self._nonce = entropy(NONCE_SIZE)
+        self._nonce = list_nonce(entropy, application_id)
+        self._kinds = (LISTED, MATCHED) if application_id else (LISTED,)
+        self._accepts_unfiltered = include_legacy or not application_id
         self._query_times = [now + part * within_s for part in QUERY_SCHEDULE]
         self._games: dict[Address, ListedGame] = {}
 
@@ -93,13 +107,15 @@ class CodeLister:
             self._broadcast(datagram(LIST, self._nonce, b""))
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
-        """Record the game in a LISTED reply. Any other datagram is counted and dropped."""
+        """Record the game in a LISTED or MATCHED reply. Any other datagram is counted and dropped."""
         try:
             if now >= self.over_at:
                 raise MalformedBytes("listed: too late")
             kind, nonce, body = split_untrusted(data)
-            if kind != LISTED or nonce != self._nonce:
+            if kind not in self._kinds or nonce != self._nonce:
                 raise MalformedBytes("listed: not asked for")
+            if kind == LISTED and not self._accepts_unfiltered:
+                raise MalformedBytes("listed: no application id")
             code, title = split_listing_untrusted(body)
             shown = displayed_title(title)
             if not shown:

@@ -26,7 +26,6 @@ from failover.net.lan.short_code_exchange import (
     IDS,
     INFINITE,
     LIST,
-    LISTED,
     OPEN,
     SEEK,
     TICKET,
@@ -36,6 +35,7 @@ from failover.net.lan.short_code_exchange import (
     datagram,
     finish_untrusted,
     listing,
+    listing_kind,
     seal,
     split_untrusted,
 )
@@ -96,6 +96,7 @@ class CodeServer:
         entropy: Returns the given number of random bytes.
         transmit: Sends a datagram.
         title: The sanitized title to list with the code, at most 96 bytes of UTF-8, or "" for an unlisted code.
+        application_id: The application under which the code is listed, or "" if the application has no id.
     """
 
     def __init__(
@@ -108,6 +109,7 @@ class CodeServer:
         entropy: Entropy,
         transmit: Transmit,
         title: str = "",
+        application_id: str = "",
     ) -> None:
         self.counters: Counter[str] = Counter()
         """The number of dropped datagrams, by reason."""
@@ -116,8 +118,10 @@ class CodeServer:
         self.valid_until = valid_until
         self.title = title
         """The title shown in lists of open games, or "" if the code is unlisted. It may be changed at any time."""
+        self.ticket = ticket
+        """The ticket for the next client. It may be replaced at any time, for example if an address changes."""
         self._code = code.encode()
-        self._ticket = ticket
+        self._application_id = application_id
         self._entropy = entropy
         self._transmit = transmit
         self._cookie_key = entropy(32)
@@ -164,14 +168,17 @@ class CodeServer:
 
     def _list(self, nonce: bytes, source: Address, now: float) -> None:
         self._list_limit = self._list_limit or TokenBucket(LISTED_RATE, LISTED_BURST, now)
+        kind = listing_kind(nonce, self._application_id)
         if not self.title:
             self._drop("list: not listed")
+        elif kind is None:
+            self._drop("list: other application")
         elif not self._is_open(now):
             self._drop("code is used up")
         elif not self._list_limit.take(now):
             self._drop("list: too many")
         else:
-            self._transmit(datagram(LISTED, nonce, listing(self._code.decode(), self.title)), source)
+            self._transmit(datagram(kind, nonce, listing(self._code.decode(), self.title)), source)
 
     def _open(self, nonce: bytes, body: bytes, source: Address, now: float) -> None:
         cookie, element = body[:COOKIE_SIZE], body[COOKIE_SIZE:]
@@ -254,7 +261,7 @@ class CodeServer:
             self._drop("confirm: wrong code")
             return False
         self.uses -= 1
-        exchange.sealed = datagram(TICKET, nonce, seal(key, nonce, self._ticket))
+        exchange.sealed = datagram(TICKET, nonce, seal(key, nonce, self.ticket))
         self._transmit(exchange.sealed, exchange.source)
         return True
 

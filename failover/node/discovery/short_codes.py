@@ -239,6 +239,8 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
 async def listed_games(
     *,
     within_s: float = 1.0,
+    application_id: str = "",
+    include_legacy: bool = False,
     bind: str = "0.0.0.0",  # noqa: S104  # all interfaces
     surroundings: Surroundings | None = None,
 ) -> tuple[ListedGame, ...]:
@@ -247,6 +249,11 @@ async def listed_games(
     Args:
         within_s: how long to collect replies, from 0.1 to 60 seconds. The call always takes this long, because the
             number of games is unknown.
+        application_id: return only the games whose state machine has this `application_id`. By default, only games
+            without an id are returned.
+        include_legacy: also return the listings of older library versions, which carry no id and may therefore
+            belong to any game. Use this if you released your game before it had an id. Without `application_id`,
+            these listings are always returned.
         bind: the local address to send from, or "0.0.0.0" for all interfaces.
         surroundings: replaces the clock, the RNG and the sockets in tests. None uses the real system.
 
@@ -256,7 +263,7 @@ async def listed_games(
 
     Raises:
         Unreachable: the socket cannot be opened.
-        UsageError: `within_s` is out of range.
+        UsageError: `within_s` is out of range, or `application_id` is not a string.
 
     Cancellation closes the sockets. From a thread without a trio loop, call `trio.run(failover.listed_games)`.
     """
@@ -264,9 +271,18 @@ async def listed_games(
 
     if not LISTING_MIN_S <= within_s <= LISTING_MAX_S:
         raise UsageError(f"within_s must be from {LISTING_MIN_S:g} to {LISTING_MAX_S:g} seconds, got {within_s:g}")
+    if not isinstance(application_id, str):
+        raise UsageError(f"application_id must be a string, got {application_id!r}")
     world = surroundings or Surroundings()
     rendezvous = world.open_rendezvous(bind, hears_calls=False)
-    lister = CodeLister(within_s=within_s, entropy=world.entropy, call=rendezvous.call, now=world.clock())
+    lister = CodeLister(
+        within_s=within_s,
+        entropy=world.entropy,
+        call=rendezvous.call,
+        now=world.clock(),
+        application_id=application_id,
+        include_legacy=include_legacy,
+    )
     try:
         while world.clock() < lister.over_at:
             lister.tick(world.clock())

@@ -41,7 +41,14 @@ class CodeLan:
                 heapq.heappush(self._queue, (self.now + DELAY_S, self._sent, each, source, target))
 
     def giver(
-        self, number: int = 1, *, code: str = CODE, uses: int = 1, valid_s: float = 600.0, title: str = ""
+        self,
+        number: int = 1,
+        *,
+        code: str = CODE,
+        uses: int = 1,
+        valid_s: float = 600.0,
+        title: str = "",
+        application_id: str = "",
     ) -> CodeServer:
         """Add a server that gives a ticket to clients with the right code. A `title` makes the game listed."""
         address = Address(f"192.168.1.{number}", 4000)
@@ -49,6 +56,7 @@ class CodeLan:
             code=code, ticket=f"{TICKET}{number}", uses=uses, valid_until=self.now + valid_s,
             entropy=random.Random(f"giver {number} {self.random.random()}").randbytes,
             transmit=lambda data, target: self.send(data, address, target), title=title,
+            application_id=application_id,
         )  # fmt: skip
         self.ends[address] = giver
         return giver
@@ -64,11 +72,14 @@ class CodeLan:
         self.ends[address] = seeker
         return seeker
 
-    def lister(self, number: int = 30, *, within_s: float = 1.0) -> CodeLister:
+    def lister(
+        self, number: int = 30, *, within_s: float = 1.0, application_id: str = "", include_legacy: bool = False
+    ) -> CodeLister:
         """Add a client that searches for listed games."""
         address = Address(f"192.168.1.{number}", 6000)
         lister = CodeLister(
             within_s=within_s, now=self.now, call=lambda data: self.call(data, address),
+            application_id=application_id, include_legacy=include_legacy,
             entropy=random.Random(f"lister {number} {self.random.random()}").randbytes,
         )  # fmt: skip
         self.ends[address] = lister

@@ -13,7 +13,7 @@ import pytest
 from failover.net.addresses import Address
 from failover.net.lan import short_code_client, short_code_exchange, short_code_server
 from failover.net.lan.short_code_client import SEARCH_TIMEOUT_S, TRIALS_MAX
-from failover.net.lan.short_code_exchange import CONFIRM, HERE, LIST, LISTED, OPEN, SEEK, SIZES, datagram
+from failover.net.lan.short_code_exchange import CONFIRM, HERE, LIST, LISTED, MATCHED, OPEN, SEEK, SIZES, datagram
 from failover.net.lan.short_code_server import EXCHANGES_MAX, GUESS_INTERVAL_S, CodeServer
 from tests.unit.net.code_world import CODE, TICKET, CodeLan
 
@@ -134,10 +134,12 @@ def test_the_code_selects_among_several_games_on_one_lan():
 
 def test_no_reply_is_larger_than_its_request():
     lan = CodeLan()
-    lan.giver(title="Ada", uses=2)
+    lan.giver(title="Ada", uses=2, application_id="cards")
     lan.seeker()
     lan.run(1)
-    lan.lister()
+    lan.call(datagram(LIST, bytes(16), b""), Address("192.168.1.31", 6000))  # from an older client
+    lan.run(1)
+    lan.lister(application_id="cards")
     lan.run(1)
     giver_address = Address("192.168.1.1", 4000)
     question = None
@@ -151,7 +153,7 @@ def test_no_reply_is_larger_than_its_request():
 
 @pytest.mark.slow
 def test_one_changed_byte_anywhere_gives_no_ticket_and_harms_nothing():
-    for kind in set(SIZES) - {LIST, LISTED}:  # covered by test_short_code_list.py
+    for kind in set(SIZES) - {LIST, LISTED, MATCHED}:  # covered by test_short_code_list.py
         for place in random.Random(kind).sample(range(SIZES[kind]), min(SIZES[kind], 6)):
             lan = CodeLan()
             spoilt = []

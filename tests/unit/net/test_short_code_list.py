@@ -254,3 +254,41 @@ def test_the_lister_stops_after_its_time_limit():
     assert lister in lan.ends.values() and repr(lister) == "CodeLister(answers=0)"
     lan.run(0.2)
     assert not lan.ends
+
+
+def mixed_lan() -> CodeLan:
+    """Return a LAN with two applications, a game without an id, and an older server that answers every query."""
+    lan = CodeLan()
+    for number, application_id in enumerate(("cards", "chess", ""), start=1):
+        lan.giver(number, title=application_id or "no id", application_id=application_id)
+
+    def call(data: bytes, source: Address) -> None:
+        CodeLan.call(lan, data, source)
+        lan.send(datagram(LISTED, data[8:24], listing(CODE, "older")), STRANGER, source)
+
+    lan.call = call
+    return lan
+
+
+@pytest.mark.parametrize(
+    ("query", "titles"),
+    [
+        ({"application_id": "cards"}, ["cards"]),
+        ({"application_id": "cards", "include_legacy": True}, ["cards", "older"]),
+        ({"application_id": "go"}, []),
+        ({}, ["no id", "older"]),
+    ],
+)
+def test_a_search_finds_only_the_requested_application(query, titles):
+    lan = mixed_lan()
+    lister = lan.lister(**query)
+    lan.run(1)
+    assert [game.title for game in lister.games] == titles
+
+
+def test_an_older_client_still_finds_every_game():
+    lan = mixed_lan()
+    lan.call(datagram(LIST, random.Random(1).randbytes(16), b""), Address("192.168.1.31", 6000))
+    lan.run(1)
+    titles = {split_listing_untrusted(data[24:130])[1] for data in answers(lan)}
+    assert titles == {"cards", "chess", "no id", "older"}
