@@ -87,6 +87,7 @@ from failover.net.named_transport import NamedTransport
 from failover.net.peer.link_status import LinkStatus
 from failover.net.settings import Faults, FaultSettings, NetSettings
 from failover.net.sockets import Transport, UdpTransport
+from failover.node.discovery.shared_codes import Invitation
 from failover.node.discovery.short_codes import listed_games, ticket_by_code
 from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import ServeHung, ServeReturned
@@ -166,6 +167,7 @@ __all__ = [
     "Group",
     "Host",
     "HostChanged",
+    "Invitation",
     "Invite",
     "JoinRequested",
     "LinkStatus",

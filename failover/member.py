@@ -34,6 +34,7 @@ from failover.node.bootstrap.startup import (
 )
 from failover.node.components import Components
 from failover.node.discovery import short_codes as codes
+from failover.node.discovery.shared_codes import Invitation
 from failover.node.discovery.short_codes import CODE_S, INVITE_GRACE_S
 from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import Serve
@@ -250,9 +251,10 @@ class Member(Generic[View]):
         """Return a new short code, such as K7QF-3MDA, with which players on the same LAN can join.
 
         Joiners use the code instead of a ticket. A member has at most one open code, so the new code replaces the
-        previous one.
+        previous one. If this member closes or crashes, another member takes the code over, with its remaining
+        uses, lifetime and listing. Every member can read the newest code from `invitation`.
 
-        While the code is open, this member responds to unauthenticated queries on the LAN. Any computer there can
+        While the code is open, one member responds to unauthenticated queries on the LAN. Any computer there can
         therefore find out that a code is open. Such computers can also try to guess the code, but only once every
         five seconds.
 
@@ -272,29 +274,44 @@ class Member(Generic[View]):
         await codes.preload(self._parts.context.surroundings)
         ticket = await self.invite(uses=uses, expires_s=valid_s + INVITE_GRACE_S)
         self._parts.lifecycle.check_open()
-        invite, replica = Ticket.parse(ticket).invite_id, self._parts.replica
-        return self._parts.own_short_code.open(ticket, uses, valid_s, lambda: replica.knows_invite(invite), title)
+        return self._parts.short_codes.open(Ticket.parse(ticket), uses, valid_s, title)
 
-    def relist(self, title: str) -> None:
+    @property
+    def invitation(self) -> Invitation | None:
+        """The cluster's newest open short code with a matching ticket, or None if no code is open.
+
+        Every member has this, whichever member opened the code. A member learns of a change within about half a
+        second, also after it has just joined. Reading the property is cheap, and safe from any thread.
+        """
+        return self._parts.short_codes.invitation
+
+    def relist(self, title: str | None) -> None:
         """Change the title under which the game is listed on the LAN, for example to "Ada · 2 of 4 seats".
 
-        To list the game in the first place, call `short_code(listed=...)`. The listing disappears when the short
-        code expires or is used up. After that, this method does nothing.
+        Pass None to hide the listing. The code stays valid, and a later call with a title lists it again.
+
+        This method acts on the code that this member opened. If this member is the host and has no open code of
+        its own, the method acts on the code in `invitation`. To list the game in the first place, call
+        `short_code(listed=...)`. The listing disappears when the short code expires or is used up. After that,
+        this method does nothing.
 
         Raises:
-            UsageError: The title is invalid, or this member has never opened a short code. Also raised if the
-                latest code has been closed, or was opened without the `listed` argument.
+            UsageError: The title is empty or invalid, or there is no code to list. Also raised if this member has
+                closed the code, or if the code was opened without the `listed` argument and is therefore a secret.
+                Passing None never raises this error.
             Closed: This member is closed.
         """
         self._parts.lifecycle.check_open()
-        self._parts.own_short_code.relist(title)
+        self._parts.short_codes.relist(title)
 
     def close_short_code(self) -> None:
-        """Close the open short code, if there is one.
+        """Close the short code that this member opened, if there is one.
+
+        If this member is the host and has no open code of its own, this method closes the code in `invitation`.
 
         A joiner first exchanges the code for a ticket. Joiners that already have their ticket can still join.
         """
-        self._parts.own_short_code.close()
+        self._parts.short_codes.close()
 
     def invites(self) -> tuple[Invite, ...]:
         """Return the open invites, oldest first, according to this member's copy of the state."""

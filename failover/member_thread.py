@@ -33,6 +33,7 @@ from failover.ids import Epoch, Generation, MemberId
 from failover.member import Member, open_member
 from failover.net.sockets import Transport
 from failover.node.bootstrap.group import Group
+from failover.node.discovery.shared_codes import Invitation
 from failover.node.discovery.short_codes import CODE_S
 from failover.node.hosting.host import Host
 from failover.node.membership.presence import MemberPresence
@@ -279,8 +280,13 @@ class MemberThread(Generic[View]):
         """
         return self._call(lambda: self._member.short_code(uses=uses, valid_s=valid_s, listed=listed))
 
-    def relist(self, title: str) -> CallResult[None]:
-        """Change the title under which the short code is listed on the LAN. See `Member.relist`."""
+    @property
+    def invitation(self) -> Invitation | None:
+        """The cluster's newest open short code with a matching ticket, or None. See `Member.invitation`."""
+        return self._member.invitation
+
+    def relist(self, title: str | None) -> CallResult[None]:
+        """Change the title under which the short code is listed, or hide it with None. See `Member.relist`."""
 
         async def relist() -> None:
             self._member.relist(title)

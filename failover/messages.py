@@ -15,6 +15,7 @@ from failover.ids import Generation, MemberId, Term, immutable
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.raft import messages
 from failover.state.log_records import (
+    USES_MAX,
     Addresses,
     Ancestor,
     Command,
@@ -283,6 +284,42 @@ class PresenceAck:
     number: int
 
 
+class CodeRole(IntEnum):
+    """What the sender of a `ShortCodeState` does with the code."""
+
+    SERVING = 1
+    """The sender answers queries for the code on its LAN."""
+    STANDBY = 2
+    """The sender only passes on a change, or corrects an outdated announcement."""
+    RESIGNED = 3
+    """The sender served the code until now and is shutting down, so another member should take over."""
+
+
+@immutable
+class ShortCodeState:
+    """The sender's copy of a short code's state. The code itself is derived from the invite's secret.
+
+    The member that serves a code sends this message periodically, and any member sends it after a change.
+    """
+
+    invite: Key
+    opener: MemberId
+    """The member that opened the code."""
+    role: Annotated[int, Range(1, 3)]
+    """The sender's `CodeRole`."""
+    uses: Annotated[int, Range(0, USES_MAX)]
+    """How many more times the code can be exchanged for a ticket."""
+    remaining_ms: Annotated[int, Range(0, 86_400_000)]
+    """The time until the code expires. This is a duration, because the members' clocks may disagree."""
+    revision: int
+    """How many times `title` or `is_hidden` has changed."""
+    title: Annotated[str, MaxSize(96)]
+    """The title of the code's listing, or "" if the code was opened unlisted."""
+    is_hidden: bool
+    """Whether the listing is currently hidden."""
+    is_closed: bool
+
+
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAccepted, JoinRefused, JoinPending, Lineage, JoinAsWitness}
 )
@@ -308,5 +345,6 @@ WIRE = Codec(
         79: JoinAsWitness,
         80: PresenceReport,
         81: PresenceAck,
+        82: ShortCodeState,
     }
 )

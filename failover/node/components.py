@@ -9,7 +9,7 @@ import trio
 
 from failover.encoding.bounds import INT_MAX
 from failover.errors import FailoverError, MalformedBytes, StorageCorrupt
-from failover.ids import LogIndex
+from failover.ids import LogIndex, MemberId
 from failover.net.lan.mdns import ZeroconfMdns
 from failover.net.peers import Peers
 from failover.net.sockets import CountsLosses, UdpTransport
@@ -17,7 +17,7 @@ from failover.node.bootstrap.startup import StartupState
 from failover.node.bootstrap.storage_copies import IncarnationRecorder
 from failover.node.discovery.dns_cache import DnsCache
 from failover.node.discovery.lan_search import LanSearch, lan_bind_address
-from failover.node.discovery.short_codes import OwnShortCode
+from failover.node.discovery.shared_codes import SharedCodes
 from failover.node.hosting.host_changes import HostChanges
 from failover.node.hosting.server_runner import Serve, ServerRunner
 from failover.node.membership.invites import Invites
@@ -106,13 +106,21 @@ class Components:
         self.own_address = OwnAddress(context, startup, real, self.requests)
         self.joiners = Joiners(context, self.requests)
         self.presence = Presence(context)
-        self.own_short_code = OwnShortCode(surroundings, nursery, lan_bind_address(real))
+        self.directory.is_present = self._is_present
         self.lan_search = self._lan_search()
 
         # Components that read, check and recover the replicated state.
         self.reads = ReadBarriers(context)
         self.snapshots = Snapshots(context)
         self.invites = Invites(context, self.requests, self.reads, self.directory, self.own_address)
+        self.short_codes = SharedCodes(
+            context,
+            bind=lan_bind_address(real),
+            application_id=self.replica.application_id,
+            ticket=self.invites.ticket,
+            addresses=lambda: self.own_address.local,
+            is_present=self._is_present,
+        )
         self.divergence = DivergenceCheck(context)
         self.generations = Generations(context, self.requests, self.directory, self.divergence)
 
@@ -133,6 +141,9 @@ class Components:
             self.requests.close,
             self.unreliable.stop,
         )
+
+    def _is_present(self, member: MemberId) -> bool:
+        return any(each.id == member and each.is_connected for each in self.presence.members)
 
     def _lan_search(self) -> LanSearch | None:
         """Create the component that finds members on the LAN with mDNS, or return None if it is not used.
@@ -166,11 +177,7 @@ class Components:
         lost = dict(transport.counters) if isinstance(transport, CountsLosses) else {}
         found = dict(self.lan_search.dropped) if self.lan_search is not None else {}
         return (
-            dict(self.engine.counters)
-            | lost
-            | dict(self.own_short_code.dropped)
-            | found
-            | self.transport.dropped()
+            dict(self.engine.counters) | lost | dict(self.short_codes.dropped) | found | self.transport.dropped()
         )
 
     def round_trips_s(self) -> list[float]:

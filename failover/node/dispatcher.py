@@ -20,6 +20,7 @@ from failover.messages import (
     Lineage,
     PresenceAck,
     PresenceReport,
+    ShortCodeState,
 )
 from failover.node.components import Components
 from failover.node.runtime.trio_tools import ki_protected
@@ -112,6 +113,7 @@ class Dispatcher:
             # Update the peer directory once per batch of entries. Only the membership at the end of the batch
             # matters.
             parts.directory.sync()
+            parts.short_codes.refresh_invitation()
             parts.generations.on_applied()
             self._report_version()
         if entries[-1].term > parts.host_changes.term and replica.cluster_info is not None:
@@ -168,13 +170,19 @@ class Dispatcher:
             case Farewell():
                 self._on_removed(message.index)
             case AskIntroduction():
-                parts.loop.send(sender, parts.directory.peer_list())
-                if parts.server.changes is not None:
-                    parts.server.changes.on_member_without_host(sender)
+                self._introduce_members_to(sender)
             case Introduction():
                 parts.directory.on_peer_list(message.members)
             case PresenceReport() | PresenceAck():
                 parts.presence.on_message(sender, message)
+            case ShortCodeState():
+                parts.short_codes.on_state(sender, message)
+
+    def _introduce_members_to(self, member: MemberId) -> None:
+        parts = self._components
+        parts.loop.send(member, parts.directory.peer_list())
+        if parts.server.changes is not None:
+            parts.server.changes.on_member_without_host(member)
 
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
         """Route a message from a peer that is not currently a member of this cluster.

@@ -168,6 +168,7 @@ class Node:
             nursery.start_soon(parts.fitness.run)
             nursery.start_soon(run_watchdog, parts.context, parts.transport.real)
             nursery.start_soon(parts.own_address.keep_published)
+            nursery.start_soon(parts.short_codes.run)
             nursery.start_soon(others.search_for_host)
             nursery.start_soon(parts.generations.announce_lineage)
             nursery.start_soon(others.names.keep_refreshing, others.names_of_missing, others.retry)
@@ -285,7 +286,7 @@ class Node:
         toward the quorum. It can become a voter again when it restarts.
         """
         parts = self.parts
-        parts.own_short_code.close()
+        parts.short_codes.stop()
         self._count_leaving(1)
         try:
             with trio.CancelScope(shield=True):

@@ -1,6 +1,6 @@
 """Exchanges a short code for a ticket with SPAKE2, a password-authenticated key exchange (PAKE).
 
-The *server* is the member that issued the code, and the *client* is the joiner that typed it:
+The *server* is the member that serves the code, and the *client* is the joiner that typed it:
 
     client                       server
        | --- SEEK ----------------> |   broadcast to the LAN

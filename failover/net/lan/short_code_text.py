@@ -11,6 +11,8 @@ eavesdropper check a guess (see `short_code_exchange`). Like a ticket, a code is
 
 from __future__ import annotations
 
+from hashlib import blake2s
+
 from failover.errors import BadTicket
 from failover.net.tickets import IGNORED_CHARACTERS
 
@@ -30,6 +32,11 @@ def from_entropy(random: bytes) -> str:
     number = int.from_bytes(random, "big")
     letters = "".join(_ALPHABET[number >> 5 * place & 31] for place in reversed(range(LETTERS)))
     return f"{letters[:4]}-{letters[4:]}"
+
+
+def from_secret(invite_secret: bytes) -> str:
+    """Derive the short code for an invite from its random secret, which every member knows."""
+    return from_entropy(blake2s(b"failover short code" + invite_secret, digest_size=CODE_SIZE).digest())
 
 
 def is_code(typed: str) -> bool:

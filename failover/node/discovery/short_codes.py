@@ -1,14 +1,12 @@
-"""Serves a member's short code, exchanges a short code for a ticket, and lists the games on the LAN.
+"""Exchanges a short code for a ticket, lists the games on the LAN, and validates the options of a new code.
 
-The protocol itself is in `net/lan/` and does no I/O. This module drives it with sockets and a clock.
+The protocol itself is in `net/lan/` and does no I/O. This module drives its client side with sockets and a clock,
+and `shared_codes` drives its server side.
 """
 
 from __future__ import annotations
 
 import importlib
-import logging
-from collections import Counter
-from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 import trio
@@ -16,17 +14,13 @@ import trio
 from failover.encoding.displayed_text import displayed_title
 from failover.errors import Unreachable, UsageError
 from failover.net.lan import short_code_text
-from failover.net.lan.lan_sockets import LanSockets
-from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX, TITLE_SIZE_MAX
+from failover.net.lan.short_code_exchange import TITLE_SIZE_MAX
 from failover.net.tickets import Ticket
 from failover.node.runtime.surroundings import Surroundings, system_clock
 from failover.node.runtime.trio_tools import ki_protected
 
 if TYPE_CHECKING:
     from failover.net.lan.short_code_list import ListedGame
-    from failover.net.lan.short_code_server import CodeServer
-
-log = logging.getLogger("failover")
 
 CODE_S = 600.0
 """The default lifetime of a short code, in seconds."""
@@ -77,110 +71,6 @@ def sanitize_title(listed: str) -> str:
     if not 1 <= size <= TITLE_SIZE_MAX:
         raise UsageError(f"the title of a listed game must be 1 to {TITLE_SIZE_MAX} bytes in UTF-8, got {size}")
     return title
-
-
-@ki_protected
-class OwnShortCode:
-    """Hands out a ticket to joiners that know this member's short code. Only one code is open at a time."""
-
-    def __init__(self, surroundings: Surroundings, nursery: trio.Nursery, bind: str) -> None:
-        self._surroundings = surroundings
-        self._nursery = nursery
-        self._bind = bind
-        self._scope: trio.CancelScope | None = None
-        self._server: CodeServer | None = None
-        """The protocol server for the most recent short code, even if that code has expired. None before the first
-        code is opened and after `close`.
-        """
-        self.dropped: Counter[str] = Counter()
-        """The counts of dropped datagrams, by reason."""
-
-    def open(self, ticket: str, uses: int, valid_s: float, is_good: Callable[[], bool], title: str = "") -> str:
-        """Create and return a short code that joiners can exchange for `ticket`.
-
-        The previous code is invalidated, even if this method fails.
-
-        Args:
-            ticket: the ticket to hand out.
-            uses: how many times the ticket may be handed out.
-            valid_s: the code's lifetime in seconds.
-            is_good: a callback that returns whether the ticket is still valid. The code is invalidated once the
-                callback returns False.
-            title: the game's title, as returned by `sanitize_title`. If a title is given, both the title and the
-                code are published on the LAN. Pass "" to publish neither.
-
-        Raises PortInUse or Unreachable if the sockets cannot be opened.
-        """
-        from failover.net.lan.short_code_server import CodeServer  # noqa: PLC0415
-
-        self.close()
-        world = self._surroundings
-        short = Ticket.parse(ticket).text_within(TICKET_TEXT_MAX)
-        code = short_code_text.from_entropy(world.entropy(short_code_text.CODE_SIZE))
-        sockets = world.open_rendezvous(self._bind, hears_calls=True)
-        server = CodeServer(
-            code=code,
-            ticket=short,
-            uses=uses,
-            valid_until=world.clock() + valid_s,
-            entropy=world.entropy,
-            transmit=sockets.send,
-            title=title,
-        )
-        self._server = server
-        self._scope = trio.CancelScope()
-        self._nursery.start_soon(self._serve, server, sockets, self._scope, is_good)
-        return code
-
-    def close(self) -> None:
-        """Invalidate the current code, and stop listening for discovery queries."""
-        if self._scope is not None:
-            self._scope.cancel()  # the cancelled task closes the sockets
-            self._scope = None
-        self._server = None
-
-    def relist(self, title: str) -> None:
-        """Change the title under which this game is listed on the LAN.
-
-        Raises UsageError if the game is not listed or the title is invalid.
-        """
-        shown = sanitize_title(title)
-        if self._server is None or not self._server.title:
-            raise UsageError(
-                "cannot change the title, because no short code is listed on the LAN; call "
-                "short_code(listed=...) first"
-            )
-        self._server.title = shown
-
-    async def _serve(
-        self, server: CodeServer, sockets: LanSockets, scope: trio.CancelScope, is_good: Callable[[], bool]
-    ) -> None:
-        clock = self._surroundings.clock
-        try:
-            with scope:
-                while not server.is_over(clock()):
-                    with trio.move_on_after(max(0.0, server.deadline - clock())):
-                        await sockets.wait_readable()
-                    # The ticket's invite was closed, either explicitly or because a member was removed.
-                    if not is_good():
-                        log.warning(
-                            "the short code is no longer valid, because its invite was closed, either "
-                            "explicitly or by the removal of a member"
-                        )
-                        break
-                    # Handle only one datagram per loop iteration. Each datagram may take milliseconds to process,
-                    # and the member must be able to send heartbeats in between.
-                    datagram = sockets.receive_nowait()
-                    if datagram is not None:
-                        server.datagram_received(*datagram, clock())
-                    server.tick(clock())
-                    self.dropped.update(server.counters)
-                    server.counters.clear()
-                    await trio.lowlevel.checkpoint()
-        finally:
-            self.dropped.update(server.counters)
-            server.counters.clear()
-            sockets.close()
 
 
 @ki_protected

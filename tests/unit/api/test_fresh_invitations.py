@@ -28,7 +28,7 @@ async def test_a_ticket_names_present_members_and_outlives_its_inviter(world, in
     players = await world.cluster(7)
     for early_guest in players[1:4]:
         await early_guest.close()
-    await trio.sleep(30)
+    await trio.sleep(4)
     ticket = await players[inviter].member.invite()
     present = {each.member.id for each in (players[0], *players[4:])}
     assert {contact.member for contact in Ticket.parse(ticket).contacts} == present
