@@ -22,6 +22,7 @@ from demo_game.play.ending_signals import shutdown_signals
 from demo_game.play.home_folder import STORAGE
 from demo_game.play.host_function import Pace, server
 from demo_game.play.journal import Journal
+from demo_game.play.lobby_codes import LobbyCodes
 from demo_game.play.player import Player, play, send_order
 from demo_game.play.recorder import GameRecorder
 from demo_game.rules.bots import Skill
@@ -43,10 +44,7 @@ INVITE_USES = 64
 The number is high enough that all players and spectators can join with the same ticket or code.
 """
 CODE_VALID_S = 86_400.0
-"""Lifetime of a headless host's short code, in seconds.
-
-The lifetime is as long as a ticket's, because a headless host has no interface for requesting a new code.
-"""
+"""Lifetime of a lobby's short code, in seconds. It is the same as the lifetime of a ticket."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,6 +203,7 @@ async def headless(
             # Wait until this member has caught up with the host. Otherwise a returning player would start from an
             # empty game state.
             await member.read_barrier()
+            nursery.start_soon(close_lobby_codes, member)
             if config.create:
                 ticket = await member.invite(uses=INVITE_USES)
                 config.journal.write("ticket", ticket=ticket)
@@ -218,7 +217,7 @@ async def headless(
 
 
 async def _offer_short_code(member: failover.Member, config: SessionConfig, output: Callable[[str], None]) -> None:
-    """Create and print a short code, and keep the code valid until the game starts.
+    """Create and print a short code. `close_lobby_codes` closes it when the game starts.
 
     If a code cannot be created on this network, log the error and return. Players can still join with the ticket.
     """
@@ -233,9 +232,15 @@ async def _offer_short_code(member: failover.Member, config: SessionConfig, outp
         return
     config.journal.write("code", code=code)
     output(f"Short code: {code}")
-    while table_of(member).phase is not Phase.PLAY:  # noqa: ASYNC110 - no event signals a new table
+
+
+async def close_lobby_codes(member: failover.Member) -> NoReturn:
+    """Close the lobby's short code when a game starts, which limits the time in which it can be misused."""
+    lobby_codes = LobbyCodes()
+    while True:
+        if lobby_codes.is_outdated(member.invitation, table_of(member).phase):
+            member.close_short_code()
         await trio.sleep(0.1)
-    member.close_short_code()
 
 
 async def set_up_lobby(member: failover.Member, setup_commands: tuple[Command, ...], journal: Journal) -> None:

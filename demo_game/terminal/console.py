@@ -21,6 +21,7 @@ from demo_game.play.player import Player
 from demo_game.play.session import (
     INVITE_USES,
     SessionConfig,
+    close_lobby_codes,
     open_session,
     run_until_signal,
     set_up_lobby,
@@ -160,14 +161,7 @@ class _TerminalPlayer:
         self.banner = ""
         self.invitation = ""
         """The joining instructions, shown below the board while the table is in the lobby."""
-        self.code = ""
-        """The short code with which other players can currently join, or "" if there is none.
-
-        The code is invalidated when the game starts, which limits the time in which an outsider could guess or
-        misuse it.
-        """
         self._messages: deque[str] = deque(maxlen=LINES_KEPT)
-        self._is_playing = False
         self._has_caught_up = False
         self._quorum_notice = ""
         """While there is no quorum, the names of the missing players and the player's choices. Otherwise ""."""
@@ -183,24 +177,26 @@ class _TerminalPlayer:
         if config.create and not solo:
             self.invitation = invitation_with(await self.member.invite(uses=INVITE_USES))
             self.notify(self.invitation)
-            await self.create_short_code()
+            await self.show_short_code()
         async with trio.open_nursery() as nursery:
             if config.create:
                 nursery.start_soon(set_up_lobby, self.member, setup_commands, config.journal)
+            nursery.start_soon(close_lobby_codes, self.member)
             self.accepts_commands.set()
             await self.poll_table(solo)
 
-    async def create_short_code(self) -> None:
-        """Create and print a short code for joining the game.
+    async def show_short_code(self) -> None:
+        """Print the game's short code, and create one first if the game has none.
 
         If no code can be created, print the error instead. Players can still join with the ticket.
         """
+        invitation = self.member.invitation
         try:
-            self.code = await self.member.short_code(uses=INVITE_USES)
+            code = invitation.code if invitation else await self.member.short_code(uses=INVITE_USES)
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
             self.notify(f"  Could not create a code: {error}")
             return
-        self.notify(f"Players on this network can join with the code:  {self.code}")
+        self.notify(f"Players on this network can join with the code:  {code}")
 
     def notify(self, text: str) -> None:
         """Print a message, and keep it visible below the board on later redraws."""
@@ -236,10 +232,6 @@ class _TerminalPlayer:
         shown: Table | None = None
         while True:
             table = table_of(self.member)
-            if self.code and table.phase is Phase.PLAY and not self._is_playing:
-                self.member.close_short_code()
-                self.code = ""
-            self._is_playing = table.phase is Phase.PLAY
             seat_index = table.seat_of(self.member.id, self.player.number)
             nonce = self.player.nonce(table) if table.phase is Phase.REVEAL and seat_index >= 0 else None
             if nonce is not None and not table.seats[seat_index].nonce:
@@ -330,7 +322,7 @@ class _TerminalPlayer:
                 # A request would block until it times out, and the player could not type `alone` meanwhile.
                 self._print(self._quorum_notice)
             elif line.strip() == "code":
-                await self.create_short_code()
+                await self.show_short_code()
             elif not line.strip():
                 await self.send(Back(b""))
                 self.show(table_of(self.member))

@@ -51,7 +51,7 @@ def joined_by_code(screen: Screen, name: str, windows: list[Window], *options: s
 
 
 def joined(window: Window, try_it: Callable[[], None]) -> None:
-    """Join from the menu with `try_it`. Retry on failure, since a host migration may have changed the code."""
+    """Join from the menu with `try_it`. Retry on failure, since a host migration may interrupt the attempt."""
     for _ in range(4):
         window.sees_scene("menu")
         try_it()
@@ -428,9 +428,10 @@ def test_listed_game_can_be_joined_and_its_lobby_survives_a_host_crash(screen: S
     watcher = screen.open("Dmitri", "join", host.table["ticket"], "--anim", "off")
     watcher.sees_words("Spectating. All seats are taken.")
     wait_for_votes([host, *others])
+    code = host.table["code"]
     host.kill()
     new = host_of(others)
-    new.see(lambda f: f["table"]["code"] or None, "a code of its own")
+    assert new.table["code"] == code
     for window in others:
         assert window.facts["scene"] == "lobby"
         window.sees_words("3 of 3 seats taken")

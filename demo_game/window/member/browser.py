@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -49,11 +50,16 @@ class Browser:
         import trio  # noqa: PLC0415 - takes 0.5 s; must not delay the first frame
 
         import failover  # noqa: PLC0415
+        from demo_game.table.machine import Hexhold  # noqa: PLC0415
 
+        # Earlier releases of the game list their tables without an id.
+        search = partial(
+            failover.listed_games, within_s=SEARCH_S, application_id=Hexhold.application_id, include_legacy=True
+        )
         ended = self._ended
         while not ended.is_set():
             try:
-                found = trio.run(lambda: failover.listed_games(within_s=SEARCH_S))
+                found = trio.run(search)
                 search_error = ""
             except (failover.FailoverError, OSError) as error:
                 found, search_error = (), str(error)

@@ -31,13 +31,14 @@ from demo_game.window.member.attack_queue import AttackQueue, NewDice
 from demo_game.window.member.auto import play_seat
 from demo_game.window.member.host_changes import HostChanges
 from demo_game.window.member.host_crash import CRASH, crash
-from demo_game.window.member.invitation import CODE_VALID_S, Invitation
+from demo_game.window.member.invitation import Invitation
 from demo_game.window.member.opening_errors import opening_error
 from demo_game.window.member.requests import Requests, automatic_command, one_line
 from demo_game.window.member.status_poll import StatusPoll
 
 T = TypeVar("T")
 
+LATE_TICKET_S = 3_600.0
 AUTO_RETRY_S = 1.0
 """Seconds between retries of a command that needs no player input, such as a request for a seat."""
 
@@ -307,12 +308,12 @@ class Link:
 
     @property
     def ticket(self) -> str:
-        """The ticket that this member issued, or "" if there is none."""
+        """The ticket with which other players can join, or "" if there is none."""
         return self._invitation.ticket
 
     @property
     def code(self) -> str:
-        """The short code that this member currently offers for joining, or "" if there is none."""
+        """The short code with which other players can join, or "" if there is none."""
         return self._invitation.code
 
     @property
@@ -332,7 +333,7 @@ class Link:
         """
         if self._member is None or self.is_closed:
             return None
-        return self._wake_when_done(self._member.invite(expires_s=CODE_VALID_S))
+        return self._wake_when_done(self._member.invite(expires_s=LATE_TICKET_S))
 
     def loss(self) -> Future[failover.Loss] | None:
         """Request a report of the commands that would be lost by calling `continue_alone` now."""
@@ -400,7 +401,7 @@ class Link:
         self.toasts += messages or []
         changed |= messages is not None
         changed |= self._status_poll.poll(self._member, self.host_changes, now, self._wake_when_done)
-        self._invitation.poll(self._member, self.table, self.status, solo=self.solo)
+        changed |= self._invitation.poll(self._member, self.table, solo=self.solo)
         self._unreliable_messages(self._member, now)
         self._keep_replay(table)
         self._send_automatic_commands(now)
@@ -431,7 +432,6 @@ class Link:
                 self.toasts.append(f"{name} disconnected. A two-player game now pauses if one player crashes.")
             case failover.MemberLeft(name=name, was_removed=True):
                 self.toasts.append(f"{name} was removed from the table. Existing tickets no longer work.")
-                self._invitation.mark_revoked()
             case _:
                 pass
 

@@ -39,6 +39,11 @@ class Member:
         began = trio.current_time() >= PLAY_AT_S
         return replace(Table(), phase=Phase.PLAY if began else self.phase)
 
+    @property
+    def invitation(self) -> failover.Invitation | None:
+        is_open = bool(self.code_open) and self.code_open[-1][1]
+        return failover.Invitation("K7QF-3MDA", "failover1-abc", "") if is_open else None
+
     async def read_barrier(self) -> None:
         await trio.lowlevel.checkpoint()
 
@@ -146,3 +151,11 @@ def test_ticket_is_printed_unless_stdout_carries_the_journal_or_the_game_is_solo
     words = [str(tmp_path / "report") if word == "FILE" else word for word in arguments]
     result = CliRunner().invoke(main, [*words, "--data", str(tmp_path)])
     assert (result.exit_code, result.stdout.strip()) == (0, output)
+
+
+def test_joining_player_closes_the_code_of_a_host_that_has_left_when_the_game_starts(tmp_path, monkeypatch):
+    inherited = failover.Invitation("K7QF-3MDA", "failover1-abc", "")
+    monkeypatch.setattr(Member, "invitation", property(lambda self: None if self.code_open else inherited))
+    _, member, _ = said(monkeypatch, tmp_path, create=False, ticket="failover1-abc")
+    [(closed_at, is_open)] = member.code_open
+    assert not is_open and 0 <= closed_at - PLAY_AT_S < 1.0

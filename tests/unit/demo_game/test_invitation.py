@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from concurrent.futures import Future
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any
 
@@ -11,45 +11,74 @@ import pytest
 
 import failover
 from demo_game.table.table import Phase, Table
-from demo_game.window.member import invitation
-from demo_game.window.member.invitation import CODE_VALID_S, Invitation
-from tests.ui.scenes import member_id, status_of, table_of
+from demo_game.window.member.browser import Browser
+from demo_game.window.member.invitation import Invitation
+from tests.ui.scenes import table_of
+from tests.waiting import wait_for
 
-ADA, BJOERN = member_id(0), member_id(1)
+ADA, BJOERN = "Ada", "Björn"
+
+
+@dataclass
+class Cluster:
+    """The invites and the short code that all members share. Each short code is different."""
+
+    host: str = ADA
+    invitation: failover.Invitation | None = None
+    tickets: list[bytes] = field(default_factory=list)
+    """The IDs of the open invites."""
+    codes: int = 0
+    relists: int = 0
+    refusal: Exception | None = None
 
 
 class FakeMember:
-    """A fake member that issues tickets and short codes. Each short code is different."""
+    """A fake member that acts on a `Cluster`."""
 
-    def __init__(self, member: bytes) -> None:
-        self.id, self.is_host, self.codes, self.is_open = member, False, 0, False
-        self.tickets: list[bytes] = []
-        """The IDs of the open invites, shared by all members at the table."""
+    def __init__(self, name: str, cluster: Cluster) -> None:
+        self.name, self.cluster = name, cluster
+
+    @property
+    def is_host(self) -> bool:
+        return self.cluster.host == self.name
+
+    @property
+    def invitation(self) -> failover.Invitation | None:
+        return self.cluster.invitation
 
     def invite(self, **_: Any) -> Future[str]:
-        self.tickets.append(b"%d" % len(self.tickets))
+        self.cluster.tickets.append(b"%d" % len(self.cluster.tickets))
         return done("ticket")
 
     def invites(self) -> tuple[Any, ...]:
-        return tuple(SimpleNamespace(id=each) for each in self.tickets)
+        return tuple(SimpleNamespace(id=each) for each in self.cluster.tickets)
 
     def close_invite(self, invite: bytes) -> None:
-        self.tickets.remove(invite)
+        self.cluster.tickets.remove(invite)
 
-    def short_code(self, **_: Any) -> Future[str]:
-        self.codes, self.is_open = self.codes + 1, True
-        return done(f"CODE-{self.codes}")
+    def short_code(self, *, listed: str, **_: Any) -> Future[str]:
+        if self.cluster.refusal is not None:
+            return done(self.cluster.refusal)
+        self.cluster.codes += 1
+        self.cluster.invitation = failover.Invitation(f"CODE-{self.cluster.codes}", self.invite().result(), listed)
+        return done(self.cluster.invitation.code)
 
     def close_short_code(self) -> None:
-        self.is_open = False
+        if self.is_host:
+            self.cluster.invitation = None
 
     def relist(self, title: str) -> None:
-        """Ignore the title, which these tests do not check."""
+        assert self.is_host and self.cluster.invitation is not None
+        self.cluster.relists += 1
+        self.cluster.invitation = replace(self.cluster.invitation, title=title.replace("ö", ""))  # as if sanitized
 
 
-def done(value: str) -> Future[str]:
+def done(outcome: str | Exception) -> Future[str]:
     future: Future[str] = Future()
-    future.set_result(value)
+    if isinstance(outcome, Exception):
+        future.set_exception(outcome)
+    else:
+        future.set_result(outcome)
     return future
 
 
@@ -58,69 +87,91 @@ class Lobby:
 
     def __init__(self) -> None:
         self.table: Table = replace(table_of(2, 3), phase=Phase.LOBBY, lines=())
-        self.members = {member: FakeMember(member) for member in (ADA, BJOERN)}
-        self.members[BJOERN].tickets = self.members[ADA].tickets
+        self.cluster = Cluster()
         journal = SimpleNamespace(write=lambda *_, **__: None)
-        self.windows = {member: Invitation("Name", journal, lambda future: future) for member in self.members}
-        self.gone: tuple[int, ...] = ()
+        self.windows = {name: Invitation(name, journal, lambda future: future) for name in (ADA, BJOERN)}
 
-    def hosted_by(self, host: bytes) -> tuple[str, str]:
+    def hosted_by(self, host: str) -> tuple[str, str]:
         """Poll for a few frames with `host` as the host, and return the codes that the two windows show."""
-        status = replace(status_of(self.table, self.gone), host=failover.MemberId(host))
-        for member in self.members.values():
-            member.is_host = member.id == host
-        for _ in range(3):
-            for member, window in self.windows.items():
-                window.poll(self.members[member], self.table, status, solo=False)
+        self.cluster.host = host
+        for _ in range(5):
+            for name, window in self.windows.items():
+                window.poll(FakeMember(name, self.cluster), self.table, solo=False)
         return self.windows[ADA].code, self.windows[BJOERN].code
 
 
 def test_short_code_survives_a_host_migration_and_no_second_one_is_created() -> None:
     lobby = Lobby()
-    assert lobby.hosted_by(ADA) == ("CODE-1", "")
-    assert lobby.hosted_by(BJOERN) == ("CODE-1", "") and lobby.members[ADA].is_open
+    assert lobby.hosted_by(ADA) == lobby.hosted_by(BJOERN) == ("CODE-1", "CODE-1")
+    assert lobby.windows[ADA].ticket == lobby.windows[BJOERN].ticket == "ticket"
 
 
-def test_new_host_creates_a_code_if_the_old_host_is_disconnected() -> None:
+def test_the_current_host_keeps_the_listing_up_to_date() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
-    lobby.gone = (0,)
-    assert lobby.hosted_by(BJOERN)[1] == "CODE-1"
+    assert lobby.cluster.invitation.title.startswith("Ada · 2 of")
+    lobby.table = replace(lobby.table, seats=lobby.table.seats[:1])
+    lobby.hosted_by(BJOERN)
+    assert lobby.cluster.invitation.title.startswith("Bjrn · 1 of") and lobby.cluster.relists <= 2
 
 
-def test_expiring_code_is_renewed_even_after_a_host_migration(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unlisted_code_from_a_terminal_stays_unlisted() -> None:
+    lobby = Lobby()
+    lobby.cluster.invitation = failover.Invitation("SECRET", "ticket", "")
+    assert lobby.hosted_by(ADA) == ("SECRET", "SECRET") and not lobby.cluster.relists
+
+
+def test_the_host_replaces_a_code_that_has_expired_or_was_revoked() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
-    later = invitation.time.monotonic() + CODE_VALID_S
-    monkeypatch.setattr(invitation, "time", SimpleNamespace(monotonic=lambda: later))
-    assert lobby.hosted_by(BJOERN) == ("CODE-2", "")
+    lobby.cluster.invitation = None
+    assert lobby.hosted_by(BJOERN) == ("CODE-2", "CODE-2")
 
 
 def test_code_is_closed_when_the_game_starts_and_the_next_lobby_gets_a_new_one() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
     lobby.table = replace(lobby.table, phase=Phase.PLAY)
-    assert lobby.hosted_by(BJOERN) == ("", "") and not lobby.members[ADA].is_open
+    assert lobby.hosted_by(BJOERN) == ("", "") and lobby.cluster.invitation is None
     lobby.table = replace(lobby.table, phase=Phase.LOBBY)
-    assert lobby.hosted_by(BJOERN) == ("", "CODE-1")
+    assert lobby.hosted_by(BJOERN) == ("CODE-2", "CODE-2")
 
 
 def test_lobby_tickets_are_revoked_when_the_game_starts_but_later_ones_are_kept() -> None:
     lobby = Lobby()
     lobby.hosted_by(ADA)
-    tickets = lobby.members[ADA].tickets
+    tickets = lobby.cluster.tickets
     assert tickets and lobby.windows[ADA].ticket
     lobby.table = replace(lobby.table, phase=Phase.PLAY)
     lobby.hosted_by(ADA)
     assert not tickets and not lobby.windows[ADA].ticket
     tickets.append(b"asked for in the game")
-    lobby.hosted_by(BJOERN)
+    lobby.cluster.invitation = failover.Invitation("LATE", "ticket", "")
+    assert lobby.hosted_by(BJOERN) == ("LATE", "LATE")
     assert tickets == [b"asked for in the game"]
 
 
-def test_removing_a_player_renews_the_short_code() -> None:
+def test_a_ticket_is_shown_if_no_code_can_be_opened_and_is_replaced_after_a_removal() -> None:
     lobby = Lobby()
-    lobby.hosted_by(ADA)
-    for window in lobby.windows.values():
-        window.mark_revoked()
-    assert lobby.hosted_by(BJOERN) == ("CODE-2", "")
+    lobby.cluster.refusal = failover.PortInUse("the port is taken")
+    for _ in range(2):
+        assert lobby.hosted_by(ADA) == ("", "") and len(lobby.cluster.tickets) == 1
+        assert (lobby.windows[ADA].ticket, lobby.windows[ADA].error) == ("ticket", "The port is taken.")
+        lobby.cluster.tickets.clear()
+
+
+def test_the_menu_searches_for_hexhold_tables_including_those_of_earlier_releases(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    searches: list[dict[str, Any]] = []
+
+    async def listed_games(**options: Any) -> tuple[()]:
+        searches.append(options)
+        return ()
+
+    monkeypatch.setattr(failover, "listed_games", listed_games)
+    browser = Browser(lambda: None)
+    browser.start()
+    wait_for(lambda: searches, "a search")
+    browser.stop()
+    assert searches[0]["application_id"] == "org.failover.hexhold" and searches[0]["include_legacy"]
