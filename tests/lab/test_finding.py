@@ -1,4 +1,4 @@
-"""Tests LAN discovery with real sockets: joining by short code, and reconnecting after both addresses change."""
+"""Tests LAN discovery with real sockets: short codes, listings, and reconnecting after addresses change."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -32,9 +32,9 @@ trio.run(main)
 
 
 @contextmanager
-def member(lan: Any, place: int, **options: Any) -> Iterator[Any]:
+def member(lan: Any, place: int, program: str = MEMBER, **options: Any) -> Iterator[Any]:
     """Run a member in a namespace, and yield a function that reads its next line of JSON output."""
-    command = [*lan.inside(place), sys.executable, "-c", MEMBER, json.dumps(options)]
+    command = [*lan.inside(place), sys.executable, "-c", program, json.dumps(options)]
     process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=ROOT)
 
     def next_line() -> dict[str, Any]:
@@ -63,3 +63,50 @@ def test_a_member_joins_by_short_code_and_reconnects_after_both_addresses_change
     with member(lan, 0, storage=files[0]) as ada, member(lan, 1, storage=files[1]) as bob:
         for each in (ada, bob):
             wait_for(lambda read=each: read().get("sees") == 2, "the members to find each other")
+
+
+LOBBY = """
+import json, sys, trio, failover
+from tests.unit.node.tally import Tally
+options = json.loads(sys.argv[1])
+async def main():
+    while "create" not in options and "ticket" not in options:
+        for game in await failover.listed_games():
+            options["ticket"] = game.code
+    async with failover.open_member(Tally(), **options) as member:
+        if "create" in options:
+            await member.short_code(uses=9, listed="Lobby")
+        while True:
+            voters = sum(each.votes for each in member.status().members)
+            code = member.invitation and member.invitation.code
+            print(json.dumps({"code": code, "voters": voters}), flush=True)
+            await trio.sleep(0.2)
+trio.run(main)
+"""
+
+
+def code_of(read: Any) -> str:
+    return wait_for(lambda: read()["code"], "the short code")
+
+
+def test_a_listed_game_can_be_joined_after_its_computer_changes_networks(lan):
+    with member(lan, 0, LOBBY, create=True) as ada:
+        code = code_of(ada)
+        for place in (0, 1):
+            run("ip", "-n", lan.namespaces[place], "addr", "flush", "dev", "eth0")
+            run("ip", "-n", lan.namespaces[place], "addr", "add", f"10.88.0.{101 + place}/24", "dev", "eth0")
+        with member(lan, 1, LOBBY) as bob:
+            assert code_of(bob) == code
+
+
+def test_a_listed_game_can_be_joined_after_the_member_that_listed_it_is_killed(lan):
+    with ExitStack() as founder, ExitStack() as guests:
+        ada = founder.enter_context(member(lan, 0, LOBBY, create=True))
+        code = code_of(ada)
+        for place in (1, 2):
+            read = guests.enter_context(member(lan, place, LOBBY))
+            assert code_of(read) == code
+        wait_for(lambda: ada()["voters"] == 3, "three voters")
+        founder.close()
+        with member(lan, 0, LOBBY) as dora:
+            assert code_of(dora) == code
