@@ -52,7 +52,7 @@ class OpeningScreen(Screen):
     def _heading(self) -> str:
         link = self._context.link
         if self._missing:
-            return "Waiting for other players…"
+            return "Waiting for other players"
         if link is not None and link.solo:
             return "Generating the map…"
         return (
