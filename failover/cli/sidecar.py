@@ -19,6 +19,7 @@ import failover
 from failover.cli.log_options import configure_logging, log_options
 from failover.node.runtime.portability import decode_text
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
+from failover.state.application import checked_application_id
 from failover.storage.scanned_files import retry_if_locked
 
 CLIENTS = {
@@ -49,6 +50,13 @@ def _settings(context: click.Context, option: click.Parameter, given: str) -> fa
         return failover.Settings.from_toml(decode_text(Path(given).read_bytes()))
     except (OSError, ValueError, failover.BadSettings) as error:
         raise click.BadParameter(f"{given}: {getattr(error, 'strerror', None) or error}") from None
+
+
+def _application_id(context: click.Context, option: click.Parameter, given: str | None) -> str:
+    try:
+        return checked_application_id(given)
+    except failover.UsageError as error:
+        raise click.BadParameter(str(error)) from None
 
 
 def _write_client(language: str, output: Path | None) -> None:
@@ -82,6 +90,18 @@ def _write_client(language: str, output: Path | None) -> None:
     "memory]",
 )
 @click.option("--name", default="player", show_default=True, help="The name shown to other players.")
+@click.option(
+    "--application-id",
+    callback=_application_id,
+    help="Identifies your game, such as org.example.cards. Programs with another id or none cannot join, and "
+    "their games are not listed.  [default: none]",
+)
+@click.option(
+    "--max-members",
+    type=click.IntRange(min=1),
+    help="Refuse new players once the game has this many members, including disconnected ones. Use the same "
+    "value on all members.  [default: no limit]",
+)
 @click.option(
     "--settings",
     callback=_settings,

@@ -212,7 +212,8 @@ class SidecarMachine:
     Its `view` method returns a `ServiceView`, so that the sidecar can serve the same HTTP API as a service.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, application_id: str = "", max_members: int | None = None) -> None:
+        self.application_id, self.max_members = application_id, max_members
         self.game = GameLog()
         self.comparison = DigestComparison()
         self._service = ServiceMachine()

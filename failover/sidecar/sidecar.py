@@ -48,6 +48,8 @@ class SidecarOptions:
     ticket: str | None = None
     create: bool = False
     name: str = "player"
+    application_id: str = ""
+    max_members: int | None = None
     bind: str = "::"
     udp_port: int = 0
     addresses: Sequence[str] = ()
@@ -64,6 +66,7 @@ class Sidecar:
 
     def __init__(self, options: SidecarOptions) -> None:
         self._options = options
+        self.application_id = options.application_id
         self._storage = options.storage or failover.MemoryStorage()
         self._watch = GameWatch()
         self.hosting = Hosting()
@@ -159,7 +162,7 @@ class Sidecar:
         """
         with open_log() as logs:
             while True:
-                machine = SidecarMachine()
+                machine = SidecarMachine(self._options.application_id, self._options.max_members)
                 opening = failover.open_member(
                     machine,
                     storage=self._storage,
@@ -257,9 +260,11 @@ class Lobby:
         """
         await self._sidecar.open(ticket, name, create=create or found)
 
-    async def games(self, within_s: float = 1.0) -> Any:
-        """Search the LAN for `within_s` seconds, and return the games that are advertised there."""
-        found = await failover.listed_games(within_s=within_s)
+    async def games(self, within_s: float = 1.0, include_legacy: bool = False) -> Any:
+        """Search the LAN for `within_s` seconds, and return the games that are listed with this application id."""
+        found = await failover.listed_games(
+            within_s=within_s, application_id=self._sidecar.application_id, include_legacy=include_legacy
+        )
         return [{"title": each.title, "code": each.code, "address": each.address} for each in found]
 
     def pong(self) -> None:

@@ -24,7 +24,7 @@ from failover.sidecar import json_text
 from failover.sidecar.calls import Object
 from failover.sidecar.game import Game
 from failover.sidecar.machine import GameCommand
-from failover.sidecar.session import Session, epoch_text
+from failover.sidecar.session import Session, epoch_text, event_message
 
 COMMAND_BATCH_MAX = 64
 """Maximum number of commands sent to the game in one batch. The member's other tasks run between batches."""
@@ -44,7 +44,7 @@ STATE_SIZE_MAX = 64 * 1024 * 1024
 BATCH_INTERVAL_S = 0.005
 """Seconds between batches of unreliable messages, so that messages from many players share one write."""
 POLL_INTERVAL_S = 0.5
-"""Seconds between checks for members that have joined, left, connected or disconnected."""
+"""Seconds between checks for changes to the member list."""
 
 
 class StateStreamer:
@@ -67,6 +67,10 @@ class StateStreamer:
         """
         self._changes: Iterator[tuple[bytes, bytes | None, bytes | None]] = iter(())
         self._differing: tuple[failover.MemberId, ...] = ()
+        self._members: object = None
+        """The member list that was last sent to the game."""
+        self._presence: dict[str, str] = {}
+        """The type of the last presence event that was sent to the game, by member ID."""
         self._is_current = False
         """Whether this member has applied everything that was committed before the game connected."""
         self._is_ready = False
@@ -94,6 +98,9 @@ class StateStreamer:
         session.wake = self.wake
         if (epoch := session.member.epoch) is not None:
             session.queue_event({"type": "become_host", "epoch": epoch_text(epoch)})
+        for each in session.member.members:
+            if each.is_connected and each.id != session.member.id:
+                session.queue_event(event_message(failover.MemberConnected(each.id, each.name)))
         with session.dictionary.view.hub.listening(self.wake):
             async with open_unwrapping_nursery() as nursery:
                 for task in (self._poll_members, self._forward_unreliable, self._wait_until_current):
@@ -113,13 +120,28 @@ class StateStreamer:
                 await self._wakeup.wait()
 
     def _events(self) -> Iterator[Object]:
+        if self._session.events:
+            yield from self._changed_members()  # first, so that the list is current when the game handles an event
         while self._session.events:
-            yield self._session.events.popleft()
+            if not self._is_repeated(event := self._session.events.popleft()):
+                yield event
         if (differing := self._session.machine.comparison.differing) != self._differing:
             self._differing = differing
             if differing and self._is_ready:
                 index = self._session.machine.comparison.index
                 yield {"type": "diverged", "index": index, "members": to_json_value(differing)}
+
+    def _is_repeated(self, event: Object) -> bool:
+        """Record a presence event, and return whether the game already knows it.
+
+        A game that has just connected is sent `member_connected` for each member that is online. The library's own
+        events about those members may still be on their way.
+        """
+        if event["type"] not in ("member_connected", "member_disconnected"):
+            return False
+        is_repeated: bool = self._presence.get(event["member"], "member_disconnected") == event["type"]
+        self._presence[event["member"]] = event["type"]
+        return is_repeated
 
     def _restored(self) -> Iterator[Object]:
         """Yield the `restore` messages that carry the latest snapshot to the game, if the game needs it.
@@ -205,22 +227,28 @@ class StateStreamer:
             self.wake()
 
     async def _poll_members(self) -> None:
-        member, before = self._session.member, None
+        """Catch the changes to the member list that cause no event, such as the loss of the host."""
         while True:
-            members = [
-                {
-                    "member": each.member.hex(),
-                    "name": each.name,
-                    "is_me": each.member == member.id,
-                    "is_host": each.is_host,
-                    "is_connected": each.is_connected,
-                }
-                for each in member.status().members
-            ]
-            if members != before:
-                before = members
-                await self._game.send({"type": "members", "members": members})
+            await self._game.send(*self._changed_members())
             await trio.sleep(POLL_INTERVAL_S)
+
+    def _changed_members(self) -> Iterator[Object]:
+        member = self._session.member
+        host = member.status().host
+        members = [
+            {
+                "member": each.id.hex(),
+                "name": each.name,
+                "is_me": each.id == member.id,
+                "is_host": each.id == host,
+                "is_witness": each.is_witness,
+                "is_connected": each.is_connected,
+            }
+            for each in member.members
+        ]
+        if members != self._members:
+            self._members = members
+            yield {"type": "members", "members": members}
 
     async def _forward_unreliable(self) -> None:
         member = self._session.member

@@ -63,7 +63,11 @@ def _short_hash(data: bytes) -> str:
 
 def application_id_of(machine: StateMachine) -> str:
     """Return the state machine's `application_id`, or "" if it has none. Raises UsageError if it is invalid."""
-    found = getattr(machine, "application_id", None)
+    return checked_application_id(getattr(machine, "application_id", None))
+
+
+def checked_application_id(found: object) -> str:
+    """Return the given application id, or "" for None. Raises UsageError if it is invalid."""
     if found is None or found == "":
         return ""
     if not isinstance(found, str) or not _APPLICATION_ID.fullmatch(found):

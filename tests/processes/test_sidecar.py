@@ -202,6 +202,24 @@ def test_a_game_is_found_on_the_lan_and_joined_by_its_code(start):
     assert ada.hear("member_joined")["name"] == "ben"
 
 
+def test_the_application_id_and_the_member_limit_decide_who_sees_and_joins_a_game(start):
+    options = ("--application-id", "org.example.street", "--max-members", "2")
+    ada, stranger, running = start("--create", *options).play(), start().play(), start(*options)
+    ben, cleo = running.play(), start(*options).play()
+    ticket = ada.ask("invite", uses=3)["value"]
+    code = ada.ask("short_code", listed="Ada's street")["value"]
+    assert code in [each["code"] for each in ben.ask("games")["value"]]
+    assert code not in [each["code"] for each in stranger.ask("games")["value"]]
+    refused = stranger.ask("open", ticket=ticket)
+    assert refused["error"] == "NotAdmitted"
+    assert refused["words"] == "This invitation is for a different game (org.example.street)."
+    assert ben.ask("open", ticket=ticket, name="ben")["value"] is None
+    assert ada.hear("member_connected")["name"] == "ben"
+    assert cleo.ask("open", ticket=ticket)["words"] == "The game is full (2 players)."
+    running.process.kill()
+    assert ada.hear("member_disconnected")["name"] == "ben"
+
+
 def test_a_player_who_leaves_permanently_receives_a_stopped_message(start):
     ada = start("--create").play()
     running = start("--ticket", ada.ask("invite")["value"], "--name", "ben")

@@ -28,6 +28,28 @@ async def test_all_games_get_the_same_commands_and_only_the_sender_gets_the_requ
     assert [len([each for each in game.all("command") if "id" in each]) for game in games] == [1, 1, 1]
 
 
+async def test_a_game_receives_alternating_presence_events_that_agree_with_the_member_list(world, nursery):
+    sides = await sidecars(world, nursery, 3)
+    await trio.sleep(1)
+    game = await sides[1].play()
+    await trio.sleep(20)  # two followers exchange nothing but keepalives, which must not look like a disconnect
+    world.air.cut.add(sides[2].player.address)
+    await game.hear("member_disconnected")
+    world.air.cut.clear()
+    await trio.sleep(10)
+    about_cleo = [
+        each["members"][2]["is_connected"] if each["type"] == "members" else each["type"]
+        for each in game.heard
+        if each["type"] == "members" or (each["type"].endswith("connected") and each["name"] == "cleo")
+    ]
+    assert about_cleo == [True, "member_connected", False, "member_disconnected", True, "member_connected"]
+    assert [(each["name"], each["is_host"], each["is_me"]) for each in game.all("members")[-1]["members"]] == [
+        ("ann", True, False),
+        ("ben", False, True),
+        ("cleo", False, False),
+    ]
+
+
 async def test_a_reconnecting_game_gets_its_snapshot_and_the_commands_after_it(world, nursery, monkeypatch):
     monkeypatch.setattr(state_streamer, "SNAPSHOT_AFTER", 3)
     beside, other = await sidecars(world, nursery, 2)
