@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+
 import pytest
 import trio
 
@@ -116,6 +118,20 @@ async def test_a_member_that_closes_disconnects_promptly(world, victim):
     await trio.sleep(30)
     assert histories(players, [closed]) == {"+-"}
     assert histories(players, players) == {"+"}
+
+
+async def test_a_host_whose_crash_is_reported_disconnects_at_once(world):
+    host, *others = await world.cluster(3)
+    secret = bytes(32)
+    host.member._parts.loop.command(lambda core, _: core.set_exit_commitment(hashlib.sha256(secret).digest()))
+    await trio.sleep(1)
+    world.air.lose(host.address)
+    for each in others:
+        assert each.member._parts.loop.command(lambda core, now: core.receive_exit_notice(secret, now))
+    await trio.sleep(0.05)
+    assert histories(others, [host]) == {"+-"}
+    await trio.sleep(10)
+    assert histories(others, [host]) == {"+-"}
 
 
 async def test_a_new_host_starts_from_what_it_knew(world):
