@@ -20,6 +20,7 @@ from failover.cli.log_options import configure_logging, log_options
 from failover.node.runtime.portability import decode_text
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
 from failover.state.application import checked_application_id
+from failover.state.cluster_info import MEMBERS_MAX
 from failover.storage.scanned_files import retry_if_locked
 
 CLIENTS = {
@@ -98,7 +99,7 @@ def _write_client(language: str, output: Path | None) -> None:
 )
 @click.option(
     "--max-members",
-    type=click.IntRange(min=1),
+    type=click.IntRange(1, MEMBERS_MAX),
     help="Refuse new players once the game has this many members, including disconnected ones. Use the same "
     "value on all members.  [default: no limit]",
 )
