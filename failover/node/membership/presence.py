@@ -100,7 +100,7 @@ class Presence:
         if cluster_info is not None and sources != built_from:
             members = tuple(
                 MemberPresence(each, info.name, each in witnesses, each == self._me or each in connected)
-                for each, info in cluster_info.members.items()
+                for each, info in {**cluster_info.members, **cluster_info.former}.items()
             )
             self._cache = sources, members
         return members
