@@ -1,7 +1,9 @@
 """Host migration for multiplayer games: the game continues when the player who hosts it leaves or crashes.
 
 Every player runs a member that keeps a copy of the game state. The members replicate commands with Raft over
-encrypted UDP and elect one of them as host. Start with `open_member` if your game uses trio, or with
+encrypted UDP and elect one of them as host. Most games should start with `failover.rooms`.
+
+This package is the low-level API, for your own state machine. Use `open_member` if your game uses trio, or
 `start_member` if it has any other main loop.
 
     member.py          Member and open_member: the main API
@@ -18,6 +20,7 @@ encrypted UDP and elect one of them as host. Start with `open_member` if your ga
     node/              the runtime of one member, built around the Raft core
 
     machines/          built-in state machines: a dictionary and a message queue
+    rooms/             games with a lobby, seats, timers and saved matches
     testing/           a simulator and checkers for testing your game
     service/           runs a command on one of several computers; HTTP API and status page
     sidecar/           a member in a separate process, for games in other languages

@@ -98,6 +98,13 @@ def require() -> Require:
 
 
 @pytest.fixture
+def rooms_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Keep the saved rooms of the test and its child processes out of the user's data directory."""
+    monkeypatch.setenv("FAILOVER_ROOMS", str(tmp_path / "rooms"))
+    return tmp_path / "rooms"
+
+
+@pytest.fixture
 def observer(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Observer:
     """Instrument the Python processes that the test starts, and return an `Observer` that reads their status."""
     folder = tmp_path_factory.mktemp("status")

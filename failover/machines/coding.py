@@ -164,7 +164,7 @@ def _refuse(*_: object) -> NoReturn:
 # The CBOR tags for which cbor2 has built-in decoders. The `PLAIN` codec rejects all tags, and its `tag_hook`
 # catches most of them. However, cbor2 bypasses that hook for the tags listed here, so each needs an override.
 _KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
-_REFUSED_TAGS = dict.fromkeys(_KNOWN_TAGS, _refuse)
+REFUSED_TAGS = dict.fromkeys(_KNOWN_TAGS, _refuse)
 
 
 class _Plain:
@@ -179,7 +179,7 @@ class _Plain:
             value = cbor2.load(
                 stream,
                 tag_hook=_refuse,
-                semantic_decoders=_REFUSED_TAGS,
+                semantic_decoders=REFUSED_TAGS,
                 read_size=len(data) or 1,
                 max_depth=DEPTH_MAX,
                 allow_indefinite=False,

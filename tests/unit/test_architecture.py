@@ -15,6 +15,7 @@ import pytest
 
 import failover
 import failover.machines
+import failover.rooms
 import failover.testing
 
 ROOT = Path(__file__).parents[2]
@@ -40,6 +41,7 @@ MAY_IMPORT = {
 }
 MAY_IMPORT_BESIDE_PUBLIC = {
     "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
+    "rooms": ("failover.rooms", "failover.machines.coding", "failover.node.runtime.trio_tools"),
     "sidecar": (
         "failover.sidecar",
         "failover.machines",
@@ -61,7 +63,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
 # sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
 # file system of a storage file are properties of the real file, and are salted so that they do not identify the
 # computer. The command supervisor and the watchdog are separate processes that run without the rest of the
-# library.
+# library. Saved rooms get random file names, and expire by their files' modification times.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -74,6 +76,7 @@ KNOW_THE_WORLD = {
         "storage/sqlite_file",
         "storage/file_location",
         "storage/scanned_files",
+        "rooms/saved",
         "service/command_supervisor",
         "net/sockets",
         "net/lan/lan_sockets",
@@ -206,7 +209,7 @@ def undocumented(name: str, thing: object) -> Iterator[str]:
 
 
 def test_every_public_name_is_documented():
-    doors = (failover, failover.machines, failover.testing)
+    doors = (failover, failover.machines, failover.rooms, failover.testing)
     missing = [text for door in doors for name in door.__all__ for text in undocumented(name, getattr(door, name))]
     assert missing == []
 

@@ -1,0 +1,84 @@
+"""Rooms: write a multiplayer game's rules, and get a lobby, seats, timers and host migration without a server.
+
+    class Race(Game[list[int]]):
+        id = "org.example.race"
+
+        def setup(self, ctx):
+            return [0 for player in ctx.players]
+
+        @move
+        def roll(self, positions, ctx):
+            positions[ctx.player.seat] += ctx.random.randint(1, 6)
+
+    with join_room(Race, code, name="Ben") if code else create_room(Race, name="Ada") as room:
+        room.ready()
+        ...  # each frame: room.poll(), draw room.view, and room.send(Race.roll) on a click
+
+docs/build-a-game.md is a tutorial. The package is built on the library's public API, in this order:
+
+    game.py         Game, move, timer and the other names that the rules use
+    conversion.py   checks values against their annotations, and converts them to plain data
+    schema.py       finds a game's state type, moves and timers
+    state.py        the replicated state of a room, and the seating rules
+    context.py      the `ctx` argument
+    machine.py      the state machine, which calls the game's code
+    host.py         the server function: presence, the clock and bots
+    events.py       the events that a player receives
+    reply.py        a future for plain code, trio and asyncio
+    link.py         sends a player's calls, and publishes the state to other threads
+    room.py         Room, the player's handle
+    saved.py        saved rooms in the user's data directory
+    invitation.py   keeps the room's code, ticket and listing up to date
+    session.py      opens and closes the member
+    opening.py      create_room, join_room and the other entry points
+    local.py        LocalRoom, for unit tests
+"""
+
+from failover.rooms.events import (
+    HostMigrated,
+    MoveRejected,
+    OutOfSync,
+    Paused,
+    PhaseChanged,
+    PlayerChanged,
+    Resumed,
+    RoomClosed,
+    RoomEvent,
+    StateChanged,
+)
+from failover.rooms.game import Game, GameContext, InvalidMove, Player, RoomHost, move, timer
+from failover.rooms.local import LocalRoom
+from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
+from failover.rooms.reply import Reply
+from failover.rooms.room import Room
+from failover.rooms.saved import SavedRoom, saved_rooms
+
+__all__ = [
+    "Game",
+    "GameContext",
+    "HostMigrated",
+    "InvalidMove",
+    "LocalRoom",
+    "MoveRejected",
+    "OutOfSync",
+    "Paused",
+    "PhaseChanged",
+    "Player",
+    "PlayerChanged",
+    "Reply",
+    "Resumed",
+    "Room",
+    "RoomClosed",
+    "RoomEvent",
+    "RoomHost",
+    "SavedRoom",
+    "StateChanged",
+    "create_room",
+    "join_room",
+    "list_rooms",
+    "move",
+    "open_room",
+    "resume_room",
+    "saved_rooms",
+    "timer",
+]

@@ -1,0 +1,149 @@
+"""The events that `Room.poll` returns. `str(event)` is a sentence that you can show to the player."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from failover.rooms.game import Player
+from failover.rooms.state import NO_SEAT, RoomState
+
+
+@dataclass(frozen=True)
+class StateChanged:
+    """The view, the players or the phase may have changed: redraw. A poll returns at most one."""
+
+    def __str__(self) -> str:
+        return "The game was updated."
+
+
+@dataclass(frozen=True)
+class PhaseChanged:
+    """A match has started or ended."""
+
+    phase: str
+    """The new phase: "playing" or "over"."""
+
+    def __str__(self) -> str:
+        return "The match has started." if self.phase == "playing" else "The match is over."
+
+
+@dataclass(frozen=True)
+class PlayerChanged:
+    """Another player or spectator has joined, disconnected, reconnected or left."""
+
+    change: str
+    """What happened: "joined", "disconnected", "reconnected" or "left"."""
+    name: str
+    """The player's name."""
+    seat: int | None
+    """The player's seat, or None for a spectator."""
+
+    def __str__(self) -> str:
+        return f"{self.name} {self.change}."
+
+
+@dataclass(frozen=True)
+class MoveRejected:
+    """One of this player's moves, or another call such as `Room.start`, has failed."""
+
+    move: str
+    """The name of the move or the call."""
+    reason: str
+    """The message of the `InvalidMove` exception, or a description of the error."""
+
+    def __str__(self) -> str:
+        return self.reason
+
+
+@dataclass(frozen=True)
+class HostMigrated:
+    """Another computer has taken over as the host. The game continues, and no action is needed."""
+
+    name: str
+    """The name of the player whose computer is now the host."""
+
+    def __str__(self) -> str:
+        return f"{self.name} is now the host."
+
+
+@dataclass(frozen=True)
+class Paused:
+    """Too few players are connected for the game to continue safely. Moves and timers wait for `Resumed`.
+
+    The player can wait, or call `Room.continue_alone`.
+    """
+
+    missing: tuple[str, ...]
+    """The names of the players that the room is waiting for."""
+
+    def __str__(self) -> str:
+        return f"The game is paused: waiting for {', '.join(self.missing) or 'the other players'} to reconnect."
+
+
+@dataclass(frozen=True)
+class Resumed:
+    """The game continues after `Paused`."""
+
+    def __str__(self) -> str:
+        return "The game has resumed."
+
+
+@dataclass(frozen=True)
+class OutOfSync:
+    """The computers disagree about the state, because the rules gave different results on them; see `Game`."""
+
+    def __str__(self) -> str:
+        return "The players' games differ, because of a bug: the rules must use only ctx.random and ctx.time."
+
+
+@dataclass(frozen=True)
+class RoomClosed:
+    """This player is no longer in the room, for example after being kicked. No further events follow."""
+
+    reason: str
+    """Why the room was closed."""
+
+    def __str__(self) -> str:
+        return self.reason
+
+
+RoomEvent = (
+    StateChanged
+    | PhaseChanged
+    | PlayerChanged
+    | MoveRejected
+    | HostMigrated
+    | Paused
+    | Resumed
+    | OutOfSync
+    | RoomClosed
+)
+"""Any of the events that `Room.poll` returns."""
+
+
+def changes(before: RoomState, after: RoomState, me: bytes) -> Iterator[RoomEvent]:
+    """Yield the player and phase events that lead from one state to a later one."""
+    old, new = (
+        {each.id: each for each in (*room.players, *room.spectators) if not each.has_left and each.id != me}
+        for room in (before, after)
+    )
+    for player in old.values():
+        if player.id not in new:
+            yield _player_changed("left", player)
+    for player in new.values():
+        if player.id not in old:
+            yield _player_changed("joined", player)
+        if player.is_connected != (player.id not in old or old[player.id].is_connected):
+            yield _player_changed("reconnected" if player.is_connected else "disconnected", player)
+    is_new_match = after.match != before.match
+    if is_new_match and before.phase == "playing":
+        yield PhaseChanged("over")
+    if is_new_match:
+        yield PhaseChanged("playing")
+    if after.phase == "over" and (is_new_match or before.phase != "over"):
+        yield PhaseChanged("over")
+
+
+def _player_changed(change: str, player: Player) -> PlayerChanged:
+    return PlayerChanged(change, player.name, None if player.seat == NO_SEAT else player.seat)

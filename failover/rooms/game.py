@@ -1,0 +1,233 @@
+"""The classes and decorators with which an author writes a game's rules."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar
+
+from failover import Chance, FailoverError, UsageError
+
+State = TypeVar("State")
+State_co = TypeVar("State_co", covariant=True)
+Result = TypeVar("Result")
+Arguments = ParamSpec("Arguments")
+_Method = TypeVar("_Method", bound=Callable[..., Any])
+
+ROLE = "_failover_role"
+"""The attribute in which the decorators record whether a method is a move or a timer."""
+
+
+class InvalidMove(FailoverError):
+    """A move was rejected and changed nothing.
+
+    Raise it in a move, with a sentence for the player: `raise InvalidMove("It is not your turn.")`.
+    """
+
+
+@dataclass(frozen=True)
+class Player:
+    """A person or a bot that has a seat in the room."""
+
+    seat: int
+    """The player's index in `players`. A match with n players uses the seats 0 to n - 1.
+
+    A player keeps the seat for the whole match. Between matches, later seats move up to fill any gaps.
+    """
+    name: str
+    """The name that the player chose. Two players can have the same name."""
+    id: bytes
+    """Identifies the player for as long as the room exists. For a person, this is the `MemberId`."""
+    is_connected: bool = True
+    """False after the player has quit, crashed or been unreachable for a few seconds."""
+    is_ready: bool = False
+    """Whether the player has called `Room.ready` for the next match."""
+    is_owner: bool = False
+    """Whether the player may start a match early, add bots and kick players.
+
+    The owner is the connected person with the lowest seat, whichever computer is the host.
+    """
+    is_bot: bool = False
+    """Whether the seat was created by `Room.add_bot`. `Game.run_on_host` makes the moves of bots."""
+    has_left: bool = False
+    """Whether the player has left for good. The seat stays in `players` until the next match starts."""
+
+
+class GameContext(Protocol):
+    """The `ctx` argument of `setup`, moves, timers and hooks. It is identical on every computer."""
+
+    @property
+    def player(self) -> Player:
+        """The player who made the move, or whom the hook is about. `setup` and timers have no player."""
+        ...
+
+    @property
+    def players(self) -> tuple[Player, ...]:
+        """All players of this match, indexed by seat. This includes those who have disconnected or left."""
+        ...
+
+    @property
+    def random(self) -> Chance:
+        """The random number generator, with the methods `random`, `randint`, `choice`, `shuffle` and `sample`."""
+        ...
+
+    @property
+    def time(self) -> float:
+        """The room's clock, in seconds. It stops while the room is paused or saved."""
+        ...
+
+    def start_timer(
+        self,
+        method: Callable[Concatenate[Any, GameContext, Arguments], None],
+        seconds: float,
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> None:
+        """Call a `@timer` method once, after `seconds`: `ctx.start_timer(self.out_of_time, 30)`.
+
+        Further arguments are passed to the method. A timer that is already running with the same arguments is
+        restarted.
+        """
+        ...
+
+    def cancel_timer(
+        self,
+        method: Callable[Concatenate[Any, GameContext, Arguments], None],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> None:
+        """Cancel the timer that was started with these arguments, if it is running."""
+        ...
+
+    def end(self, result: object = None) -> None:
+        """End the match when the current method returns, and cancel all timers.
+
+        `result` becomes `Room.result`. It can be a number, a string, None, or a list or dict of such values.
+        """
+        ...
+
+
+class RoomHost(Protocol[State_co]):
+    """The `host` argument of `Game.run_on_host`."""
+
+    @property
+    def state(self) -> State_co:
+        """A copy of the current state. Changing the copy has no effect; send a move instead."""
+        ...
+
+    @property
+    def players(self) -> tuple[Player, ...]:
+        """All players of this match, indexed by seat."""
+        ...
+
+    async def sleep(self, seconds: float) -> None:
+        """Wait for `seconds` without blocking the room."""
+        ...
+
+    async def send(
+        self,
+        seat: int,
+        method: Callable[Concatenate[Any, Any, GameContext, Arguments], Result],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> Result:
+        """Make a move for the player in `seat`, and return the move's return value.
+
+        Raises:
+            InvalidMove: The move was rejected.
+        """
+        ...
+
+
+def move(method: _Method) -> _Method:
+    """Mark a method as a move that players can send: `def play(self, state, ctx, card: int)`.
+
+    The method changes `state` in place. Its other arguments are checked against their annotations first. If it
+    raises `InvalidMove` or any other exception, all of its changes are undone, and the sender gets a
+    `MoveRejected` event. Its return value goes to the sender.
+    """
+    setattr(method, ROLE, "move")
+    return method
+
+
+def timer(method: _Method) -> _Method:
+    """Mark a method as a timer that `ctx.start_timer` can schedule: `def out_of_time(self, state, ctx)`.
+
+    A timer fires exactly once, even if the host changes or the room is saved and resumed. If the method raises an
+    exception, its changes are undone and the traceback is logged.
+    """
+    setattr(method, ROLE, "timer")
+    return method
+
+
+class Game(Generic[State]):
+    """The base class for a game's rules. Subclass `Game[YourState]`, and define `id`, `setup` and the moves.
+
+    The state is a dataclass, a dict or a list. It can contain dataclasses, enums, lists, tuples, sets, dicts,
+    str, bytes, int, float, bool and None. It is checked against its annotations after every change.
+
+    Every computer in the room runs `setup`, the moves, the timers and the `on_...` hooks, and must get the same
+    result. These methods must therefore use `ctx.random` and `ctx.time` instead of the `random` and `time`
+    modules, read no files, and call `sorted` before looping over a set.
+    """
+
+    id: ClassVar[str]
+    """A name that is unique to your game, such as "org.example.cards". Other games cannot join its rooms."""
+    version: ClassVar[int] = 1
+    """Increase this when you change the rules. Only players with the same version can share a room."""
+    min_players: ClassVar[int] = 2
+    """How many players, including bots, a match needs in order to start."""
+    max_players: ClassVar[int] = 8
+    """The number of seats."""
+    max_spectators: ClassVar[int] = 0
+    """How many people may watch without a seat. Seats and spectators together are limited to 28."""
+    join_in_progress: ClassVar[bool] = False
+    """Whether a player can take a free seat during a match; see `on_join`."""
+
+    def __setattr__(self, name: str, value: object) -> None:
+        raise UsageError(
+            f"cannot set self.{name}, because attributes of a Game are not shared with the other players; "
+            "put the value in the state that setup() returns"
+        )
+
+    def setup(self, ctx: GameContext, /) -> State:
+        """Return the initial state. Called at the start of each match, when `ctx.players` is known."""
+        raise NotImplementedError
+
+    def view(self, state: State, player: Player, /) -> Any:
+        """Return what `player` may see, which becomes `Room.view`. The default is the whole state.
+
+        A view hides information only from an unmodified program. Every computer in the room stores the whole
+        state, so a player who modifies the game can read it.
+        """
+        return state
+
+    def spectator_view(self, state: State, /) -> Any:
+        """Return what spectators see. The default is None if you override `view`, or else the whole state."""
+        return state if type(self).view is Game.view else None
+
+    def on_join(self, state: State, ctx: GameContext, /) -> None:
+        """Called when `ctx.player` takes a seat during a match, which requires `join_in_progress`.
+
+        It is not called for the players that `setup` has seen. The seat may have belonged to a player who left.
+        """
+
+    def on_disconnect(self, state: State, ctx: GameContext, /) -> None:
+        """Called when `ctx.player` quits, crashes or loses the connection during a match. The seat is kept."""
+
+    def on_reconnect(self, state: State, ctx: GameContext, /) -> None:
+        """Called when `ctx.player` returns after `on_disconnect`."""
+
+    def on_leave(self, state: State, ctx: GameContext, /) -> None:
+        """Called when `ctx.player` calls `Room.leave` or is kicked during a match."""
+
+    async def run_on_host(self, host: RoomHost[State], /) -> None:
+        """Run bots or other code that must run on only one computer. This method may use `random` and `time`.
+
+        It starts with each match, and is canceled when the match ends. After a host migration, it starts again on
+        the new host. If it raises an exception, it is restarted after a second. It runs under trio and must not
+        block: wait with `await host.sleep(...)`.
+        """

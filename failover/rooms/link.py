@@ -1,0 +1,265 @@
+"""Connects a `Room` to its member: sends the player's calls in order, and publishes the state and the events.
+
+`Link.run` executes in the member's trio loop. Other threads read the link's attributes, which hold immutable
+values, and call `send`, `spawn` and `next_change`.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import threading
+from collections import deque
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any
+
+import trio
+
+import failover
+from failover import Closed, FailoverError, Member, MemberId, OutcomeUnknown, Refused
+from failover.rooms.conversion import encode
+from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, RoomClosed, RoomEvent
+from failover.rooms.game import InvalidMove
+from failover.rooms.machine import RoomView, Signal, parse_reply
+from failover.rooms.reply import Reply, trio_caller
+from failover.rooms.state import RoomState
+
+log = logging.getLogger("failover")
+
+PENDING_MAX = 256
+"""How many calls may wait to be sent. Further calls are rejected."""
+EVENTS_MAX = 1024
+"""How many unread events are kept. Older events are dropped."""
+CLOSE_TIMEOUT_S = 3.0
+"""How long closing waits for pending calls, and then again for the other players to confirm a departure."""
+
+
+@dataclass(frozen=True)
+class Call:
+    """A command that waits to be sent. `load` converts the plain value of its reply to the result."""
+
+    name: str
+    command: bytes
+    reply: Reply[Any]
+    load: Callable[[object], object]
+
+
+class Link:
+    """The member's side of a `Room`. It outlives a member that has to be reopened."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self.clock = clock
+        self.id = MemberId(b"")
+        self.latest: tuple[RoomState, float] | None = None
+        """The latest state and the local time of its arrival, or None until this member has caught up."""
+        self.events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
+        self.paused: Paused | None = None
+        self.code = self.ticket = ""
+        self.is_closed = False
+        self.changed = Signal()
+        """Notified whenever one of the attributes above changes."""
+        self.run_soon = trio_caller()
+        self._lock = threading.Lock()
+        self._waiter: Reply[None] | None = None
+        self._calls: deque[Call] = deque()
+        """The unanswered calls. Only the first is in flight, which keeps a player's moves in order."""
+        self._running: tuple[Member[RoomView], trio.Nursery] | None = None
+
+    # --- any thread ---
+
+    @property
+    def is_host(self) -> bool:
+        """Whether this member is the host."""
+        running = self._running
+        return running is not None and running[0].is_host
+
+    def send(self, call: Call) -> None:
+        """Queue a call."""
+        with self._lock:
+            is_closed, is_full = self.is_closed, len(self._calls) >= PENDING_MAX
+            if not is_closed and not is_full:
+                self._calls.append(call)
+        if is_closed:
+            call.reply.set_exception(Closed(f"the room is closed, so {call.name} was not sent"))
+        elif is_full:
+            self.reject(call.name, call.reply, InvalidMove(f"{PENDING_MAX} earlier moves are still pending."))
+        else:
+            self.run_soon(self.changed.notify)
+
+    def spawn(
+        self, name: str, function: Callable[[Member[RoomView]], Awaitable[object]], reply: Reply[None]
+    ) -> None:
+        """Run `await function(member)` without waiting for the pending calls."""
+
+        async def run(member: Member[RoomView]) -> None:
+            try:
+                await function(member)
+                reply.set_result(None)
+            except FailoverError as error:
+                self.reject(name, reply, error)
+            finally:
+                if not reply.done():
+                    reply.set_exception(OutcomeUnknown(f"the room was closed during {name}"))
+
+        def start() -> None:
+            if self._running is None:
+                reply.set_exception(Closed(f"the room is closed, so {name} had no effect"))
+            else:
+                self._running[1].start_soon(run, self._running[0])
+
+        if self.is_closed:
+            start()
+        else:
+            self.run_soon(start)
+
+    def reject(self, name: str, reply: Reply[Any], error: Exception) -> None:
+        """Report a failed call, both as an event and through its reply."""
+        self.events.append(MoveRejected(name, str(error)))
+        reply.set_exception(error)
+        self._wake_reader()
+
+    def next_change(self) -> Reply[None]:
+        """Return a future that completes at the next event or change of state."""
+        with self._lock:
+            self._waiter = self._waiter or Reply()
+            return self._waiter
+
+    def _wake_reader(self) -> None:
+        with self._lock:
+            waiter, self._waiter = self._waiter, None
+        if waiter is not None:
+            waiter.set_result(None)
+
+    # --- the member's trio loop ---
+
+    def notify(self, event: RoomEvent | None = None) -> None:
+        """Queue an event, if one is given, and wake everything that waits for a change."""
+        if event is not None:
+            self.events.append(event)
+        self.changed.notify()
+        self._wake_reader()
+
+    async def wait_until(self, condition: Callable[[], object]) -> None:
+        """Wait until `condition` is true or the room is closed."""
+        while not condition() and not self.is_closed:
+            await self.changed.wait()
+
+    async def run(self, member: Member[RoomView]) -> BaseException | None:
+        """Serve the room until the member stops, and return the error that stopped it, if any."""
+        self.id = member.id
+        async with trio.open_nursery() as nursery:
+            self._running = member, nursery
+            try:
+                nursery.start_soon(self._send_calls, member, nursery)
+                return await self._forward_events(member)
+            finally:
+                self._running = None
+                nursery.cancel_scope.cancel()
+
+    async def finish(self, member: Member[RoomView], *, is_leaving: bool) -> bool:
+        """Send the pending calls, and leave unless a match is running. Return whether this player has left."""
+        with trio.move_on_after(CLOSE_TIMEOUT_S):
+            await self.wait_until(lambda: not self._calls or self.paused)
+        if self.paused or self.latest is None:
+            return is_leaving
+        player = self.latest[0].find(self.id)
+        if not is_leaving and self.latest[0].phase == "playing" and player in self.latest[0].players:
+            return False
+        with trio.move_on_after(CLOSE_TIMEOUT_S):
+            try:
+                await member.leave()
+            except Refused:
+                pass  # this member is the only voter, so there is no other member to inform
+            except FailoverError:
+                return is_leaving
+            return True
+        return is_leaving
+
+    def close(self, reason: str) -> None:
+        """Fail the pending calls, and emit `RoomClosed`. Does nothing if the link is already closed."""
+        with self._lock:
+            if not self.is_closed:
+                self.events.append(RoomClosed(reason))  # first, so that a reader that sees `is_closed` gets it
+            self.is_closed = True
+            calls, self._calls = self._calls, deque()
+        if calls:
+            log.warning("the room was closed before these could be sent: %s", ", ".join(c.name for c in calls))
+        for call in calls:
+            call.reply.set_exception(Closed(f"the room is closed, so {call.name} was not sent"))
+        self.notify()
+
+    async def _forward_events(self, member: Member[RoomView]) -> BaseException | None:
+        is_out_of_sync = False
+        async for event in member.events():
+            match event:
+                case failover.QuorumLost() if self.paused != Paused(event.missing):
+                    self.paused = Paused(event.missing)
+                    self.notify(self.paused)
+                case failover.QuorumRegained():
+                    self._resume()
+                case failover.HostChanged():
+                    self._resume()
+                    if event.cause != "founded":
+                        self.notify(HostMigrated(event.name))
+                case failover.StateDiverged() if not is_out_of_sync:
+                    is_out_of_sync = True
+                    self.notify(OutOfSync())
+                case failover.Stopped():
+                    return event.error
+        return None
+
+    def _resume(self) -> None:
+        if self.paused:
+            self.paused = None
+            self.notify(Resumed())
+
+    async def _send_calls(self, member: Member[RoomView], nursery: trio.Nursery) -> None:
+        try:
+            # Publish nothing until a command of our own has been applied. Until then, the member is replaying old
+            # log entries, and the room's clock is out of date.
+            await self._request(member, encode(["tick"]))
+            while member.state.room.find(self.id) is None:
+                await member.state.changed.wait()
+            self._publish(member.state.room)
+            nursery.start_soon(self._publish_changes, member)
+            while True:
+                while not self._calls:
+                    await self.changed.wait()
+                await self._send(member, self._calls[0])
+        except (Closed, OutcomeUnknown):
+            pass  # the member has stopped, and its `Stopped` event ends `run`
+
+    async def _send(self, member: Member[RoomView], call: Call) -> None:
+        try:
+            error, value = await self._request(member, call.command)
+            self._publish(member.state.room)
+            if error is None:
+                call.reply.set_result(call.load(value))
+            else:
+                self.reject(call.name, call.reply, InvalidMove(error))
+        finally:
+            if not call.reply.done():
+                self.events.append(MoveRejected(call.name, "The connection ended before the move was confirmed."))
+                call.reply.set_exception(OutcomeUnknown(f"the room was closed while {call.name} was pending"))
+            self._calls.popleft()
+            self.changed.notify()
+
+    async def _request(self, member: Member[RoomView], command: bytes) -> tuple[str | None, object]:
+        """Send a command, and wait until this member's own state includes it."""
+        revision, error, value = parse_reply(await member.request(command, math.inf))
+        while member.state.room.revision < revision:
+            await member.state.changed.wait()
+        return error, value
+
+    async def _publish_changes(self, member: Member[RoomView]) -> None:
+        while True:
+            self._publish(member.state.room)
+            await member.state.changed.wait()
+
+    def _publish(self, room: RoomState) -> None:
+        previous = self.latest
+        if previous is None or previous[0] is not room:
+            self.latest = room, self.clock()
+            if previous is None or previous[0].revision != room.revision:
+                self.notify()

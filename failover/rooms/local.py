@@ -1,0 +1,141 @@
+"""`LocalRoom`: a room for unit tests, with no network, no files and a manual clock."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any, Concatenate, Generic
+
+from failover import Context, Epoch, Generation, LogIndex, MemberId, Term, UsageError
+from failover.rooms.context import RESULT
+from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, State
+from failover.rooms.machine import RoomMachine, parse_reply
+from failover.rooms.room import Frame
+from failover.rooms.schema import schema_of
+
+
+class LocalRoom(Generic[State]):
+    """Runs a match in memory, so that a test can play every seat.
+
+    The constructor seats the players and starts the match. An exception in your code is raised to the test. Every
+    call is applied to two copies of the state, and raises AssertionError if their results differ, for example
+    because a move uses the `random` module. `Game.run_on_host` does not run.
+
+    Args:
+        game: Your `Game` subclass.
+        players: The players' names, in seat order.
+        seed: Determines the numbers from `ctx.random`.
+    """
+
+    def __init__(self, game: type[Game[State]], players: Sequence[str], seed: int = 0) -> None:
+        self._schema = schema_of(game)
+        if not game.min_players <= len(players) <= game.max_players:
+            raise UsageError(
+                f"the game needs {game.min_players} to {game.max_players} players, got {len(players)}"
+            )
+        self._bugs: list[Exception] = []
+        self._machine, self._copy = (
+            RoomMachine(self._schema, lambda _, bug: self._bugs.append(bug)) for _ in "ab"
+        )
+        self._epoch = Epoch(Generation(bytes(16)), Term(seed))
+        self._index, self._time = 0, 0.0
+        self._members: dict[bytes, tuple[str, bool]] = {}
+        for name in players:
+            self.join(name)
+        self.start()
+
+    @property
+    def state(self) -> State:
+        """A copy of the whole state."""
+        state: State = self._schema.state.load(self._machine.room.game)
+        return state
+
+    @property
+    def phase(self) -> str:
+        """The phase: "playing" or "over"."""
+        return self._machine.room.phase
+
+    @property
+    def result(self) -> Any:
+        """The value that was passed to `ctx.end`."""
+        return RESULT.load(self._machine.room.result)
+
+    @property
+    def players(self) -> tuple[Player, ...]:
+        """The players, indexed by seat."""
+        return self._machine.room.players
+
+    def view(self, seat: int | None) -> Any:
+        """Return what the player in `seat` sees, or what a spectator sees if `seat` is None."""
+        return Frame(self._schema, self._machine.room, None if seat is None else self.players[seat]).view
+
+    def send(
+        self,
+        seat: int,
+        method: Callable[Concatenate[Any, Any, GameContext, Arguments], Result],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> Result:
+        """Make a move for the player in `seat`, and return its value. Raises InvalidMove if it is rejected."""
+        move = self._schema.find("move", method)
+        try:
+            command = ["move", self._machine.room.match, move.name, move.encode_arguments(args, kwargs)]
+        except Mismatch as error:
+            raise InvalidMove(str(error)) from None
+        result: Result = move.result.load(self._apply(command, self.players[seat].id))
+        return result
+
+    def advance(self, seconds: float) -> None:
+        """Advance the clock, and fire the timers that become due."""
+        end = self._time + seconds
+        while (timers := self._machine.room.timers) and self._time < timers[0].deadline < end:
+            self._time = timers[0].deadline
+            self._apply(["tick"])
+        self._time = end
+        self._apply(["tick"])
+
+    def start(self) -> None:
+        """Start a rematch."""
+        self._apply(["start"], next(each.id for each in self._machine.room.people if each.is_owner))
+
+    def join(self, name: str) -> None:
+        """Add a player, who gets a seat now if `Game.join_in_progress` is true, or else in the next match."""
+        self._set_member(b"member %d" % self._index, (name, True))
+
+    def disconnect(self, seat: int) -> None:
+        """Disconnect the player in `seat`."""
+        self._set_member(self.players[seat].id, (self.players[seat].name, False))
+
+    def reconnect(self, seat: int) -> None:
+        """Reconnect the player in `seat`."""
+        self._set_member(self.players[seat].id, (self.players[seat].name, True))
+
+    def leave(self, seat: int) -> None:
+        """Make the player in `seat` leave for good."""
+        self._set_member(self.players[seat].id, None)
+
+    def _set_member(self, member: bytes, name_and_presence: tuple[str, bool] | None) -> None:
+        if name_and_presence is None:
+            del self._members[member]
+        else:
+            self._members[member] = name_and_presence
+        self._apply(["members", [(each, *values) for each, values in self._members.items()]])
+
+    def _apply(self, command: Sequence[object], sender: bytes | None = None) -> object:
+        self._index += 1
+        context = Context(LogIndex(self._index), self._epoch, MemberId(sender) if sender else None, self._time)
+        self._bugs.clear()
+        reply, other = (each.apply(encode(command), replace(context)) for each in (self._machine, self._copy))
+        if self._bugs:
+            raise self._bugs[0]
+        if reply != other or self._machine.digest() != self._copy.digest():
+            raise AssertionError(
+                "the same call gave two different results; the rules must use ctx.random and ctx.time instead of "
+                "the random and time modules, and must not change global variables"
+            )
+        _, error, value = parse_reply(reply)
+        if error is not None:
+            raise InvalidMove(error)
+        return value

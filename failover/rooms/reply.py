@@ -1,0 +1,69 @@
+"""A future that plain code, trio and asyncio can all wait for."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator
+from concurrent.futures import Future
+from contextlib import suppress
+from typing import Any, TypeVar
+
+import trio
+
+_T = TypeVar("_T")
+
+
+class Reply(Future[_T]):
+    """The pending result of a call to a `Room`. Most games ignore it, and handle `MoveRejected` events instead.
+
+    Use `await reply` in trio or asyncio, and `reply.done()` or `reply.result(timeout)` in other code. Getting the
+    result raises `InvalidMove` if the call was rejected. It also updates `Room.view` to include the move.
+    """
+
+    def __init__(self, on_result: Callable[[], None] = lambda: None) -> None:
+        super().__init__()
+        self._on_result = on_result
+        self.set_running_or_notify_cancel()  # a call cannot be withdrawn
+
+    def result(self, timeout: float | None = None) -> _T:
+        """Block until the call has finished, and return its result."""
+        self.exception(timeout)
+        self._on_result()
+        return super().result()
+
+    def __await__(self) -> Generator[Any, None, _T]:
+        yield from self._wait().__await__()
+        return self.result()
+
+    async def _wait(self) -> None:
+        if not is_in_trio():
+            import asyncio  # noqa: PLC0415  # most programs do not need this slow import
+
+            loop, arrived = asyncio.get_running_loop(), asyncio.Event()
+            self.add_done_callback(lambda _: loop.is_closed() or loop.call_soon_threadsafe(arrived.set))
+            await arrived.wait()
+            return
+        done, run_soon = trio.Event(), trio_caller()
+        self.add_done_callback(lambda _: run_soon(done.set))
+        await done.wait()
+
+
+def is_in_trio() -> bool:
+    """Return whether the caller is running in a trio task."""
+    return trio.lowlevel.in_trio_task()
+
+
+def trio_caller() -> Callable[[Callable[[], None]], None]:
+    """Return a function with which any thread can run a callback in the current trio event loop.
+
+    The callback runs immediately if the caller is in that loop, and never if the loop has ended.
+    """
+    token = trio.lowlevel.current_trio_token()
+
+    def run_soon(callback: Callable[[], None]) -> None:
+        if trio.lowlevel.in_trio_run() and trio.lowlevel.current_trio_token() is token:
+            callback()
+        else:
+            with suppress(trio.RunFinishedError):
+                token.run_sync_soon(callback)
+
+    return run_soon

@@ -1,0 +1,309 @@
+"""`Room`: a player's handle on a running game."""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
+
+from failover import MemberId
+from failover.rooms.context import RESULT
+from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.events import RoomClosed, RoomEvent, StateChanged, changes
+from failover.rooms.game import Arguments, GameContext, InvalidMove, Player, Result
+from failover.rooms.host import TICK_S
+from failover.rooms.link import EVENTS_MAX, Call, Link
+from failover.rooms.reply import Reply
+from failover.rooms.schema import Schema
+from failover.rooms.state import NO_SEAT, RoomState
+
+View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
+
+
+@dataclass(frozen=True)
+class Frame:
+    """A room's state as one player sees it."""
+
+    schema: Schema
+    room: RoomState
+    me: Player | None
+
+    @cached_property
+    def view(self) -> Any:
+        """The result of `Game.view` or `Game.spectator_view`, or None before the first match."""
+        if not self.room.match:
+            return None
+        game, state = self.schema.game, self.schema.state.load(self.room.game)
+        if self.me is None or self.me.seat == NO_SEAT:
+            return game.spectator_view(state)
+        return game.view(state, self.me)
+
+
+class Room(Generic[View]):
+    """This player's connection to a room. `create_room`, `join_room`, `resume_room` and `open_room` return one.
+
+    Call `poll` once per frame. It returns the new events, and updates `view`, `phase`, `players` and `result`,
+    which do not change in between. No method blocks, except `close`, `leave`, and `poll` with a timeout. Any
+    thread may send moves.
+    """
+
+    def __init__(self, schema: Schema, link: Link, close: Callable[[bool], None]) -> None:
+        self._schema, self._link, self._close = schema, link, close
+        self._lock = threading.Lock()
+        self._frame = Frame(schema, RoomState(), None)
+        self._events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
+        self._has_changed = False
+        self._unread: deque[RoomEvent] = deque()
+        """The events that `events` has polled but not yet yielded."""
+        self._refresh()
+
+    # --- reading ---
+
+    def poll(self, timeout: float = 0.0) -> list[RoomEvent]:
+        """Update the room's properties, and return the events since the last call.
+
+        Args:
+            timeout: If there are no events, wait up to this many seconds for one.
+        """
+        change = self._link.next_change() if timeout > 0 else None
+        events = self._take_events()
+        if change is None or events:
+            return events
+        with suppress(TimeoutError):
+            change.result(timeout)
+        return self._take_events()
+
+    def events(self) -> AsyncIterator[RoomEvent]:
+        """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
+        return _Events(self, self._link, self._unread)
+
+    @property
+    def view(self) -> View | None:
+        """What `Game.view` returns for this player, or None until the first match starts."""
+        view: View | None = self._frame.view
+        return view
+
+    @property
+    def phase(self) -> Literal["lobby", "playing", "over", "connecting"]:
+        """The phase: "lobby" before the first match, and then "playing" or "over".
+
+        A resumed room is "connecting" until enough of its players are back; see `Paused`.
+        """
+        return self._frame.room.phase if self._frame.room.revision else "connecting"
+
+    @property
+    def result(self) -> Any:
+        """The value that was passed to `ctx.end`, or None unless the phase is "over"."""
+        return RESULT.load(self._frame.room.result)
+
+    @property
+    def players(self) -> tuple[Player, ...]:
+        """The players, indexed by seat."""
+        return self._frame.room.players
+
+    @property
+    def spectators(self) -> tuple[str, ...]:
+        """The names of the connected people without a seat. They get any free seats when a match starts."""
+        return tuple(each.name for each in self._frame.room.spectators if each.is_connected)
+
+    @property
+    def seat(self) -> int | None:
+        """This player's seat, or None for a spectator."""
+        me = self._frame.me
+        return None if me is None or me.seat == NO_SEAT else me.seat
+
+    @property
+    def is_owner(self) -> bool:
+        """Whether this player may call `start`, `add_bot` and `kick`."""
+        return self._frame.me is not None and self._frame.me.is_owner
+
+    @property
+    def is_host(self) -> bool:
+        """Whether this computer is the host right now. Games need this only for display."""
+        return self._link.is_host
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether the room is waiting for missing players; see `Paused`."""
+        return self._link.paused is not None
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the room has been closed, by this program or because the player was kicked."""
+        return self._link.is_closed
+
+    @property
+    def code(self) -> str:
+        """A short code, such as K7QF-3MDA, with which players on the same network can join.
+
+        The code stays valid when the host changes. A kick replaces it, as does its expiry after a day or 64 uses.
+        If this computer cannot offer short codes, the value is the ticket.
+        """
+        return self._link.code or self._link.ticket
+
+    @property
+    def ticket(self) -> str:
+        """A long invitation to paste into a chat. It works from any network that can reach one of the players."""
+        return self._link.ticket
+
+    def time_left(
+        self,
+        method: Callable[Concatenate[Any, Any, GameContext, Arguments], None],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> float | None:
+        """Return the seconds until a timer fires, or None if it is not running: `time_left(Cards.out_of_time)`."""
+        timer = self._schema.find("timer", method)
+        key, latest = (timer.name, timer.encode_arguments(args, kwargs)), self._link.latest
+        if latest is None:
+            return None
+        room, arrived_at = latest
+        now = room.time + min(self._link.clock() - arrived_at, 1.5 * TICK_S)  # the clock stops without a host
+        return next((max(0.0, t.deadline - now) for t in room.timers if (t.name, t.arguments) == key), None)
+
+    # --- acting ---
+
+    def send(
+        self,
+        method: Callable[Concatenate[Any, Any, GameContext, Arguments], Result],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> Reply[Result]:
+        """Send a move: `room.send(Cards.play, card=7)`. Returns at once, with a future for the return value.
+
+        A player's moves are applied in order, each exactly once, even if the host changes. A move that is invalid,
+        has arguments of the wrong type, or is larger than 60,000 bytes causes a `MoveRejected` event.
+        """
+        move, latest = self._schema.find("move", method), self._link.latest
+        try:
+            arguments = move.encode_arguments(args, kwargs)
+        except Mismatch as error:
+            return self._rejected(move.name, str(error))
+        match = max(1, latest[0].match if latest else 0)  # a move that follows `start` belongs to the first match
+        return self._send(move.name, ["move", match, move.name, arguments], move.result.load)
+
+    def ready(self, is_ready: bool = True) -> Reply[None]:
+        """Mark this player as ready for the next match. After a match, this asks for a rematch.
+
+        The match starts when all connected players are ready and there are at least `Game.min_players`. Players
+        who are disconnected at that moment become spectators.
+        """
+        return self._send("ready", ["ready", bool(is_ready)])
+
+    def start(self) -> Reply[None]:
+        """Start the next match without waiting for everyone to be ready. Only the owner can do this."""
+        return self._send("start", ["start"])
+
+    def add_bot(self, name: str = "Bot") -> Reply[None]:
+        """Give a free seat to a bot; see `Game.run_on_host`. Only the owner can do this, between matches."""
+        if not (isinstance(name, str) and 1 <= len(name) <= 64 and name.isprintable()):
+            return self._rejected(
+                "add_bot", f"A bot's name must be 1 to 64 printable characters, got {name!r:.80}."
+            )
+        return self._send("add_bot", ["add bot", name])
+
+    def kick(self, seat: int) -> Reply[None]:
+        """Remove another player for good, or remove a bot between matches. Only the owner can do this."""
+        if not self.is_owner:
+            return self._rejected("kick", "Only the room's owner can do that.")
+        if seat not in range(len(self.players)) or seat == self.seat:
+            return self._rejected("kick", f"There is no other player in seat {seat!r}.")
+        player = self.players[seat]
+        if player.is_bot:
+            return self._send("kick", ["remove bot", player.id])
+        reply: Reply[None] = Reply(self._refresh)
+        self._link.spawn("kick", lambda member: member.remove(MemberId(player.id)), reply)
+        return reply
+
+    def continue_alone(self) -> Reply[None]:
+        """End a pause without the missing players, who count as disconnected until they return.
+
+        Any moves that only the missing players received are lost. Only one player should call this: two who do so
+        end up in separate games.
+        """
+        reply: Reply[None] = Reply(self._refresh)
+        self._link.spawn("continue_alone", lambda member: member.continue_alone(accept_loss=True), reply)
+        return reply
+
+    def close(self) -> None:
+        """Send any pending moves and disconnect. A `with` block does this for you.
+
+        During a match, the player keeps the seat, and can return with `join_room` or `resume_room`. At any other
+        time, this is the same as `leave`.
+        """
+        self._close(False)
+
+    def leave(self) -> None:
+        """Give up the seat for good, close the room, and delete its saved copy."""
+        self._close(True)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    # --- internals ---
+
+    def _send(
+        self, name: str, command: list[object], load: Callable[[object], object] = lambda _: None
+    ) -> Reply[Any]:
+        reply: Reply[Any] = Reply(self._refresh)
+        self._link.send(Call(name, encode(command), reply, load))
+        return reply
+
+    def _rejected(self, name: str, reason: str) -> Reply[Any]:
+        reply: Reply[Any] = Reply()
+        self._link.reject(name, reply, InvalidMove(reason))
+        return reply
+
+    def _refresh(self) -> None:
+        """Advance to the latest state, and queue the events that lead to it."""
+        link = self._link
+        with self._lock:
+            latest, shown = link.latest, self._frame.room
+            if latest is not None and latest[0].revision != shown.revision:
+                self._events.extend(changes(shown, latest[0], link.id))
+                self._frame = Frame(self._schema, latest[0], latest[0].find(link.id))
+                self._has_changed = True
+
+    def _take_events(self) -> list[RoomEvent]:
+        queued = self._link.events
+        with self._lock:
+            notices = [queued.popleft() for _ in range(len(queued))]
+        self._refresh()
+        with self._lock:
+            events = [*self._events, *notices]
+            if self._has_changed:
+                is_last = bool(notices) and isinstance(notices[-1], RoomClosed)
+                events.insert(len(events) - is_last, StateChanged())
+            self._events.clear()
+            self._has_changed = False
+        return events
+
+
+class _Events:
+    """The iterator that `Room.events` returns. Unlike an async generator, it can be abandoned safely."""
+
+    def __init__(self, room: Room[Any], link: Link, unread: deque[RoomEvent]) -> None:
+        self._room, self._link, self._unread = room, link, unread
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> RoomEvent:
+        while not self._unread:
+            change, is_closed = self._link.next_change(), self._link.is_closed
+            self._unread.extend(self._room.poll())
+            if self._unread:
+                break
+            if is_closed:
+                raise StopAsyncIteration
+            await change
+        return self._unread.popleft()

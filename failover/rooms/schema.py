@@ -1,0 +1,137 @@
+"""Inspects a `Game` subclass: validates its attributes, and finds its state type, moves and timers."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import inspect
+import typing
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, TypeVar
+
+from failover import UsageError
+from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, type_hints
+from failover.rooms.game import ROLE, Game
+
+PAYLOAD_MAX = 60_000
+"""The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""
+PEOPLE_MAX = 28
+_HOOKS = ("setup", "view", "spectator_view", "on_join", "on_disconnect", "on_reconnect", "on_leave")
+
+
+class Method:
+    """A move or a timer, with converters for its arguments and its return value."""
+
+    def __init__(self, name: str, function: Callable[..., Any]) -> None:
+        self.name = name
+        parameters = list(inspect.signature(function).parameters.values())
+        is_named = (each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters[3:])
+        if len(parameters) < 3 or not all(is_named) or inspect.iscoroutinefunction(function):
+            raise UsageError(
+                f"{function.__qualname__} must have the form `def {name}(self, state, ctx, ...)`, without async, "
+                "*args or **kwargs"
+            )
+        self._signature = inspect.Signature(parameters[3:])
+        hints = type_hints(function)
+        self._arguments = {
+            each: Converter(hints.get(each, Any), f"{name}: {each}") for each in self._signature.parameters
+        }
+        self.result = Converter(hints.get("return", Any), f"{name}: the return value")
+
+    def encode_arguments(self, args: Sequence[object], kwargs: Mapping[str, object]) -> bytes:
+        """Check and encode a call's arguments. Raises Mismatch, which names the argument."""
+        try:
+            bound = self._signature.bind(*args, **kwargs)
+        except TypeError as error:
+            raise Mismatch(str(error), f"{self.name}:") from None
+        bound.apply_defaults()
+        plain = {name: self._arguments[name].dump(value) for name, value in bound.arguments.items()}
+        data = encode(plain)
+        if len(data) > PAYLOAD_MAX:
+            largest = max(plain, key=lambda name: len(encode(plain[name])))
+            raise _too_large(f"{self.name}: {largest}", len(data))
+        return data
+
+    def decode_arguments_untrusted(self, data: bytes) -> dict[str, Any]:
+        """Decode and check a call's arguments. Raises Mismatch or MalformedBytes."""
+        plain = decode_untrusted(data)
+        if type(plain) is not dict or plain.keys() != self._arguments.keys():
+            raise Mismatch(f"takes the arguments ({', '.join(self._arguments)})", self.name)
+        return {name: converter.load(plain[name]) for name, converter in self._arguments.items()}
+
+    def dump_result(self, value: object) -> Plain:
+        """Check a move's return value, and convert it to plain data. Raises Mismatch."""
+        plain = self.result.dump(value)
+        if plain is not None and (size := len(encode(plain))) > PAYLOAD_MAX:
+            raise _too_large(f"{self.name}: the return value", size)
+        return plain
+
+
+class Schema:
+    """Everything that a room needs to know about a game. Use `schema_of` to get one."""
+
+    def __init__(self, kind: type[Game[Any]]) -> None:
+        _check_attributes(kind)
+        self.game = kind()
+        self._state_type = _state_type(kind)
+        self.state = Converter(self._state_type, "state")
+        self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
+        """The game's moves and timers, by role and name."""
+        for name, function in inspect.getmembers(kind, inspect.isfunction):
+            if hasattr(function, ROLE):
+                self.methods[getattr(function, ROLE)][name] = Method(name, function)
+
+    def check_declared(self, state: object) -> None:
+        """Raise UsageError if `setup` returned a dataclass, but the game does not declare its state type."""
+        if self._state_type is Any and dataclasses.is_dataclass(state):
+            game, kind = type(self.game).__name__, type(state).__name__
+            raise UsageError(f"the state is a {kind}, which must be declared: write `class {game}(Game[{kind}])`")
+
+    def find(self, role: str, function: object) -> Method:
+        """Return the move or timer for a bound or unbound method. Raises UsageError if it lacks the decorator."""
+        name = getattr(function, "__name__", repr(function))
+        if not hasattr(function, ROLE) or name not in self.methods[role]:
+            game = type(self.game).__name__
+            raise UsageError(f"{name} is not a {role} of {game}; pass a method that is decorated with @{role}")
+        return self.methods[role][name]
+
+
+def schema_of(kind: type[Game[Any]]) -> Schema:
+    """Return the schema of a game class. Raises UsageError if the class is incomplete or invalid."""
+    if not (isinstance(kind, type) and issubclass(kind, Game)):
+        raise UsageError(f"the game must be a subclass of Game (the class itself, not an instance), got {kind!r}")
+    return _cached_schema(kind)
+
+
+_cached_schema: Callable[[Any], Schema] = functools.cache(Schema)
+
+
+def _check_attributes(kind: type[Game[Any]]) -> None:
+    name = kind.__name__
+    if not isinstance(getattr(kind, "id", None), str) or not kind.id:
+        raise UsageError(f'{name} needs a unique id, for example: id = "org.example.{name.lower()}"')
+    if kind.setup is Game.setup:
+        raise UsageError(f"{name} needs a method `setup(self, ctx)` that returns the initial state")
+    if not 1 <= kind.min_players <= kind.max_players <= kind.max_players + kind.max_spectators <= PEOPLE_MAX:
+        raise UsageError(
+            f"{name} needs 1 <= min_players <= max_players, and at most {PEOPLE_MAX} players and spectators; got "
+            f"min_players={kind.min_players}, max_players={kind.max_players}, max_spectators={kind.max_spectators}"
+        )
+    for hook in _HOOKS:
+        if inspect.iscoroutinefunction(getattr(kind, hook)):
+            raise UsageError(f"{name}.{hook} must not be async")
+    if not inspect.iscoroutinefunction(kind.run_on_host):
+        raise UsageError(f"{name}.run_on_host must be async; write `async def run_on_host(self, host)`")
+
+
+def _state_type(kind: type[Game[Any]]) -> Any:
+    """Return the `X` in `Game[X]`, or else the return annotation of `setup`."""
+    for ancestor in kind.__mro__:
+        for base in vars(ancestor).get("__orig_bases__", ()):
+            if typing.get_origin(base) is Game and not isinstance(state := typing.get_args(base)[0], TypeVar):
+                return state
+    return type_hints(kind.setup).get("return", Any)
+
+
+def _too_large(name: str, size: int) -> Mismatch:
+    return Mismatch(f"is too large: {size:,} bytes, and the limit is {PAYLOAD_MAX:,}", name)

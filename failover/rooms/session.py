@@ -1,0 +1,165 @@
+"""Runs the member behind a room: opens its storage file, reopens it when needed, and closes it."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import trio
+
+import failover
+from failover import BadTicket, FailoverError, Member, StorageInUse, Superseded
+from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.rooms import saved
+from failover.rooms.conversion import encode
+from failover.rooms.host import serve
+from failover.rooms.invitation import keep_invitation
+from failover.rooms.link import Call, Link
+from failover.rooms.machine import RoomMachine, RoomView
+from failover.rooms.reply import Reply
+from failover.rooms.saved import SavedRoom
+from failover.rooms.schema import Schema
+
+DIGEST_EVERY = 16
+"""Games make few moves, so rooms compare their states more often than other members do."""
+INVITATION_WAIT_S = 2.0
+"""How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
+
+
+@ki_protected
+class Session:
+    """One stay of a player in a room. `target` is a code, a ticket, a saved room, or None for a new room."""
+
+    def __init__(
+        self, schema: Schema, target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
+    ) -> None:
+        self._schema, self._target, self._listed = schema, target, listed
+        self._name = target.name if isinstance(target, SavedRoom) else name
+        self._options = {"settings": failover.Settings(digest_every=DIGEST_EVERY), **options}
+        self._surroundings = options.get("surroundings") or failover.Surroundings()
+        self._path: Path | None = None
+        self._closing = trio.Event()
+        self._is_leaving = False
+        self.link = Link(self._surroundings.clock)
+
+    def request_close(self, is_leaving: bool) -> None:
+        """Start closing the room. Any thread may call this."""
+        self._is_leaving |= is_leaving
+        self.link.run_soon(self._closing.set)
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Open the room, keep it running during the `async with` block, and then close it."""
+        link = self.link
+        async with open_unwrapping_nursery() as nursery:
+            await nursery.start(self._run)
+            try:
+                await link.wait_until(lambda: link.latest or link.paused)
+                with trio.move_on_after(INVITATION_WAIT_S):
+                    await link.wait_until(lambda: link.ticket or link.paused)
+                yield
+            finally:
+                self._closing.set()
+
+    async def _run(self, task_status: trio.TaskStatus[None]) -> None:
+        reason, has_left = "The room was closed.", False
+        try:
+            with trio.CancelScope() as scope:
+                async with AsyncExitStack() as stack:
+                    member = await self._open_first(stack)
+                    scope.shield = True  # a canceled block must still send its last moves and leave
+                    task_status.started()
+                    if self._listed:
+                        self.link.send(Call("list", encode(["list"]), Reply(), lambda _: None))
+                    has_left, error = await self._serve(member)
+                    # Another player has continued alone. Reopening the storage file joins that player's game.
+                    while isinstance(error, Superseded):
+                        await stack.aclose()
+                        try:
+                            member = await self._open(stack, self._path)
+                        except FailoverError as failure:
+                            error = failure
+                        else:
+                            has_left, error = await self._serve(member)
+            if error is not None:
+                reason = f"The room was closed by an error: {error}"
+            elif not self._closing.is_set():
+                reason, has_left = "You were removed from the room.", True
+        finally:
+            if has_left and self._path is not None:
+                saved.delete(self._path)
+            self.link.close(reason)
+
+    async def _open_first(self, stack: AsyncExitStack) -> Member[RoomView]:
+        """Open the member. A player who already has a seat in the target room gets that seat back."""
+        target, game = self._target, type(self._schema.game)
+        if isinstance(target, SavedRoom):
+            if not target.path.exists():
+                raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
+            return await self._open(stack, target.path)
+        if target is not None:
+            mine = [room for room in saved.saved_rooms(game) if room.name == self._name]
+            for room in mine:  # a paused room does not answer to its code, so compare the codes first
+                if room.code and _letters(room.code) == _letters(target):
+                    with suppress(StorageInUse):
+                        return await self._open(stack, room.path)
+            with suppress(BadTicket):  # the target is not a short code, so it is a ticket
+                target = await failover.ticket_by_code(target, **self._discovery_options())
+            for room in mine:
+                with suppress(BadTicket, StorageInUse, failover.StorageCorrupt, failover.StorageCopied):
+                    return await self._open(stack, room.path, ticket=target)
+        path = saved.new_path(game)
+        try:
+            return await self._open(stack, path, ticket=target, create=target is None)
+        except BaseException:
+            saved.delete(path)
+            raise
+
+    def _discovery_options(self) -> dict[str, Any]:
+        bind = self._options.get("bind", "::")
+        return {"surroundings": self._surroundings} | ({} if ":" in bind else {"bind": bind})
+
+    async def _open(self, stack: AsyncExitStack, path: Path | None, **how: Any) -> Member[RoomView]:
+        machine, server = RoomMachine(self._schema), partial(serve, self._schema)
+        member = await stack.enter_async_context(
+            failover.open_member(machine, storage=path, serve=server, name=self._name, **how, **self._options)
+        )
+        self._path = path
+        return member
+
+    async def _serve(self, member: Member[RoomView]) -> tuple[bool, BaseException | None]:
+        """Run until the member stops or the room is closed. Return whether the player left, and any error."""
+        has_left = False
+
+        async def close_on_request() -> None:
+            nonlocal has_left
+            await self._closing.wait()
+            with trio.CancelScope(shield=True):  # leaving stops the member, which cancels the nursery
+                has_left = await self.link.finish(member, is_leaving=self._is_leaving)
+            nursery.cancel_scope.cancel()
+
+        error = None
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(close_on_request)
+            nursery.start_soon(self._keep_summary)
+            nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
+            error = await self.link.run(member)
+            nursery.cancel_scope.cancel()
+        return has_left, error
+
+    async def _keep_summary(self) -> None:
+        link, written = self.link, None
+        while True:
+            if link.latest is not None and self._path is not None:
+                summary = [each.name for each in link.latest[0].players], link.code
+                if summary != written:
+                    saved.write_summary(self._path, self._schema.game, self._name, *summary)
+                    written = summary
+            await link.changed.wait()
+
+
+def _letters(code: str) -> str:
+    return "".join(filter(str.isalnum, code)).upper()
