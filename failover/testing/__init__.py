@@ -10,6 +10,7 @@
         trial.py             one seeded run: a fault phase, then a recovery phase
         faults.py            fault kinds and their frequencies; schedule.py injects them
         example_game.py      the default workload
+        rooms.py             runs a `failover.rooms.Game` as the workload
         cluster.py           a cluster of computers (computer.py), each running a process (process.py)
         world.py             shared state: time, RNG and network
         simulated_*.py       clock, disk, disk writer, network and LAN; also virtual_time.py and trio_runs.py

@@ -4,15 +4,22 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable
+from contextlib import nullcontext
 from dataclasses import dataclass, field
-from typing import Any
+from functools import partial
+from inspect import iscoroutinefunction
+from random import Random
+from typing import Any, cast
 
+from failover.errors import UsageError
 from failover.node.hosting.server_runner import Serve
+from failover.rooms import Game, Room
 from failover.settings import Settings
 from failover.state.state_machine import StateMachine
 from failover.testing.checkers import Violation
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.faults import Faults
+from failover.testing.simulation.rooms import SimulatedRoom
 from failover.testing.simulation.trial import FAULT_PHASE_S, ClusterTrial, TrialResult
 from failover.testing.simulation.world import Play, Program
 
@@ -52,10 +59,10 @@ class Report:
 
 
 def simulate(
-    machine: Callable[[], StateMachine],
+    machine: Callable[[], StateMachine] | type[Game[Any]],
     *,
     serve: Serve | None = None,
-    play: Play | None = None,
+    play: Play | Callable[[Room[Any], Random], None] | None = None,
     check: Callable[[Any], None] | None = None,
     members: int = 3,
     witness: bool = False,
@@ -76,14 +83,19 @@ def simulate(
     After the fault phase, all faults are removed from a quorum of the members. These healthy members must elect a
     host within a simulated minute, and then reach the same state within another minute.
 
-    Your code must follow these rules:
+    To test a game that is written with `failover.rooms`, pass its `Game` class. The simulated players then get
+    ready for every match, and an exception in the game's code fails the run. In that case, `play` is a plain
+    function. It is called a few times per second during a match, with the player's `Room` and a `random.Random`.
+    `check` receives the game's state, and `members` is adjusted to the game's limits.
+
+    Any other code must follow these rules:
 
     - Get random numbers from the `random.Random` that is passed to `play`.
     - Wait with `trio.sleep`, and read the time only from `host.time` and `context.time`.
     - Use no threads or real sockets, because they do not work in virtual time.
 
     Args:
-        machine: A callable that returns a new state machine, such as its class.
+        machine: A callable that returns a new state machine, such as its class. Or a `Game` class.
         serve: The server function, which runs on the host. If None, the host proposes every request as it arrives.
         play: An async function that simulates one player. It receives the `Member` and a `random.Random`, and is
             cancelled when the process exits. If it raises any exception other than `Closed`, the run fails.
@@ -109,13 +121,23 @@ def simulate(
         >>> import failover.testing
         >>> report = failover.testing.simulate(Board, serve=serve, play=play, seeds=range(20))  # doctest: +SKIP
     """
-    program = Program(machine=machine, serve=serve, play=play, settings=settings or Settings())
+    room = None
+    if isinstance(machine, type) and issubclass(machine, Game):
+        if serve is not None or iscoroutinefunction(play):
+            raise UsageError("to simulate a Game, omit `serve`, and make `play` a plain function, without async")
+        room = SimulatedRoom(machine, cast(Any, play), members)
+        program, members = room.program(settings or Settings()), room.members
+    else:
+        program = Program(
+            machine=cast(Any, machine), serve=serve, play=cast(Play | None, play), settings=settings or Settings()
+        )
+    check_machine = check if room is None else partial(room.check, check)
 
     def settle(world: SimulatedCluster) -> None:
         for computer in world.computers:
             plays = computer.is_kept_running and not computer.is_witness
-            if check is not None and plays and computer.process is not None:
-                check(computer.process.machine)
+            if check_machine is not None and plays and computer.process is not None:
+                check_machine(computer.process.machine)
 
     def run(seed: int) -> TrialResult:
         trial = ClusterTrial(
@@ -129,7 +151,8 @@ def simulate(
             trace=trace,
         )
         try:
-            return trial.run()
+            with room.seeded(seed) if room else nullcontext():
+                return trial.run()
         except Exception as error:
             options: dict[str, object] = {"serve": serve, "play": play, "check": check}
             options["witness"] = witness or None

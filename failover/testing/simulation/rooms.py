@@ -1,0 +1,89 @@
+"""Adapts a `failover.rooms.Game` to the simulator."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+import trio
+
+from failover.member import Member
+from failover.rooms.game import Game
+from failover.rooms.host import serve
+from failover.rooms.link import Link
+from failover.rooms.machine import RoomMachine
+from failover.rooms.room import Room
+from failover.rooms.schema import schema_of
+from failover.settings import Settings
+from failover.testing.checkers import Violation
+from failover.testing.simulation.world import Program
+
+ACT_EVERY_S = (0.1, 0.5)
+GATHER_S = 2.0
+"""How long the players wait for a full lobby before they are ready, so that the first match includes everyone."""
+
+
+class SimulatedRoom:
+    """Runs a room on each simulated computer. The players get ready for every match, and then call `play`."""
+
+    def __init__(
+        self, game: type[Game[Any]], play: Callable[[Room[Any], random.Random], object] | None, members: int
+    ) -> None:
+        self._schema, self._play = schema_of(game), play
+        self._bugs: list[tuple[str, Exception]] = []
+        self.members = min(max(members, game.min_players), game.max_players + game.max_spectators)
+        """The requested number of members, adjusted to the game's limits."""
+
+    def program(self, settings: Settings) -> Program:
+        """Return the program for the simulated computers."""
+
+        def on_bug(name: str, error: Exception) -> None:
+            self._bugs.append((name, error))
+
+        return Program(
+            machine=partial(RoomMachine, self._schema, on_bug),
+            serve=partial(serve, self._schema, on_bug=on_bug),
+            play=self._run_player,
+            settings=settings,
+        )
+
+    def check(self, check: Callable[[Any], None] | None, machine: Any) -> None:
+        """Report any bug in the game's code, and pass the game's state to `check` if a match has started."""
+        self._raise_bug()
+        if check is not None and machine.room.match:
+            check(self._schema.state.load(machine.room.game))
+
+    @contextmanager
+    def seeded(self, seed: int) -> Iterator[None]:
+        """Seed the `random` module for one run, because `Game.run_on_host` is allowed to use it."""
+        previous = random.getstate()
+        random.seed(seed)
+        try:
+            yield
+        finally:
+            random.setstate(previous)
+
+    def _raise_bug(self) -> None:
+        if self._bugs:
+            name, error = self._bugs[0]
+            raise Violation(f"{name} raised {type(error).__name__}: {error}") from error
+
+    async def _run_player(self, member: Member[Any], rng: random.Random) -> None:
+        link = Link(trio.current_time)
+        room: Room[Any] = Room(self._schema, link, lambda is_leaving: None)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(link.run, member)
+            with trio.move_on_after(GATHER_S):
+                await link.wait_until(lambda: link.latest and len(link.latest[0].people) >= self.members)
+            ready = None
+            while True:
+                await trio.sleep(rng.uniform(*ACT_EVERY_S))
+                self._raise_bug()
+                room._refresh()  # unlike `poll`, this leaves the events for `play`
+                if room.phase in ("lobby", "over") and (ready is None or ready.done()):
+                    ready = room.ready()
+                elif room.phase == "playing" and room.seat is not None and self._play is not None:
+                    self._play(room, rng)
