@@ -1,0 +1,141 @@
+"""Measures what a room adds to a request, and the cost of polling an idle room.
+
+Three processes each run a raw member and a room, both with storage files. A player other than the host alternates
+between a raw request and a move, so that both see the same background noise.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import statistics
+import sys
+import time
+import timeit
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import failover
+from failover.machines import Rules
+from failover.rooms import Game, GameContext, Room, create_room, join_room, move
+from failover.rooms.conversion import Converter, encode
+from tests.benchmarks.bench import Bench
+from tests.benchmarks.children import Child
+from tests.benchmarks.parentage import die_with_parent
+from tests.benchmarks.report import Row, at_most
+from tests.waiting import DEADLINE_S, wait_for
+
+MODULE = "tests.benchmarks.rooms"
+GOALS_MS = {10_000: 1.0, 100_000: 10.0}
+SHAPES = ("numbers", "dataclasses")
+
+
+@dataclass
+class Unit:
+    name: str
+    x: int
+    y: int
+    health: int
+
+
+@dataclass
+class World:
+    turn: int = 0
+    cells: list[list[int]] = field(default_factory=list)
+    units: list[Unit] = field(default_factory=list)
+
+
+def world_of(shape: str, size: int) -> World:
+    """Return a state whose encoding has at least `size` bytes, and at most 1% more."""
+    world, converter = World(), Converter(World, "state")
+    while (missing := size - len(encode(converter.dump(world)))) > 0:
+        for _ in range(max(1, missing // 200)):
+            if shape == "numbers":
+                world.cells.append(list(range(1000, 1032)))
+            else:
+                world.units.append(Unit("infantry", 300, 400, 100))
+    return world
+
+
+class Strategy(Game[World]):
+    id = "org.failover.benchmark"
+    min_players = 3
+
+    def setup(self, ctx: GameContext) -> World:
+        return World()
+
+    @move
+    def fill(self, world: World, ctx: GameContext, shape: str, size: int) -> None:
+        vars(world).update(vars(world_of(shape, size)))
+
+    @move
+    def step(self, world: World, ctx: GameContext) -> None:
+        world.turn += 1
+
+
+class Empty(Rules):
+    """A state machine whose commands do nothing."""
+
+    def apply(self, command: bytes, context: failover.Context) -> bytes:
+        return b""
+
+
+def rooms(bench: Bench) -> list[Row]:
+    """Measure moves with states of each size and shape, and an idle poll."""
+    bench.say("rooms: a move against a raw request")
+    rows = []
+    with bench.storages("sqlite") as folder, ExitStack() as stack:
+        options: dict[str, Any] = {"folder": str(folder)}
+        for name in ("Ada", "Ben", "Cyn"):
+            player = stack.enter_context(Child(MODULE, {"name": name, **options}))
+            options = player.wait(0) | options
+        for size, goal in GOALS_MS.items():
+            for shape in SHAPES:
+                took = player.ask("moves", shape=shape, size=size, count=bench.sizes.disk_latencies // 4)
+                name = f"room: extra latency of a move, {size // 1000} kB of {shape}"
+                rows.append(Row(name=name, value=took["move"] - took["raw"], unit="ms", goal=at_most(goal)))
+        rows.append(Row(name="room: latency of a raw request", value=took["raw"], unit="ms"))
+        rows.append(
+            Row(name="room: idle poll and view", value=player.ask("idle")["us"], unit="µs", goal=at_most(50))
+        )
+    return rows
+
+
+def _time_moves(member: Any, room: Room[Any], shape: str, size: int, count: int) -> dict[str, float]:
+    room.send(Strategy.fill, shape, size).result(DEADLINE_S)
+    took: dict[str, list[float]] = {"raw": [], "move": []}
+    for _ in range(count):
+        for kind, send in (("raw", lambda: member.request(b"step")), ("move", lambda: room.send(Strategy.step))):
+            time.sleep(0.005 + size / 5e6)  # lets the other members finish, as they do between a player's moves
+            began = time.perf_counter()
+            send().result(DEADLINE_S)
+            took[kind].append((time.perf_counter() - began) * 1000)
+    return {kind: statistics.median(samples) for kind, samples in took.items()}
+
+
+def _play(name: str, folder: str, raw_ticket: str = "", room_ticket: str = "", **_: object) -> None:
+    os.environ["FAILOVER_ROOMS"] = folder
+    local: dict[str, Any] = {"name": name, "bind": "127.0.0.1"}
+    storage = Path(folder, f"{name}.db")
+    member = failover.start_member(
+        Empty(), storage=storage, ticket=raw_ticket or None, create=not raw_ticket, **local
+    )
+    room = join_room(Strategy, room_ticket, **local) if room_ticket else create_room(Strategy, **local)
+    room.ready().result(DEADLINE_S)
+    tickets = {"raw_ticket": raw_ticket or member.invite(uses=2).result(DEADLINE_S), "room_ticket": room.ticket}
+    print(json.dumps({"number": 0, **tickets}), flush=True)
+    for request in map(json.loads, sys.stdin):
+        wait_for(lambda: sum(each.votes for each in member.status().result().members) == 3, "three voters")
+        if request["do"] == "moves":
+            result = _time_moves(member, room, request["shape"], request["size"], request["count"])
+        else:
+            samples = timeit.repeat(lambda: (room.poll(), room.view), number=1000, repeat=21)
+            result = {"us": statistics.median(samples) * 1000}
+        print(json.dumps({"number": request["number"], **result}), flush=True)
+
+
+if __name__ == "__main__":
+    die_with_parent()
+    _play(**json.loads(sys.argv[1]))
