@@ -52,6 +52,15 @@ class Page:
 
 
 PAGES = {
+    "rooms": Page(
+        "failover.rooms",
+        "Everything that a game with a lobby, seats and timers needs. Start with the"
+        " [tutorial](../../build-a-game.md).",
+        "Game move timer InvalidMove GameContext Player RoomHost create_room join_room resume_room open_room"
+        " list_rooms saved_rooms SavedRoom Room Reply StateChanged PhaseChanged PlayerChanged MoveRejected"
+        " HostMigrated Paused Resumed OutOfSync RoomClosed RoomEvent LocalRoom",
+        package="failover.rooms",
+    ),
     "members": Page(
         "Members",
         "Functions that open a member, and the member's methods.",

@@ -1,17 +1,17 @@
 """A terminal quiz built on asyncio. Type an answer and press Enter; the first correct answer scores a point.
 
-python quiz.py ada              creates the game and prints a ticket
-python quiz.py ben TICKET       joins the game
+python quiz.py Ada          creates a room and prints its code
+python quiz.py Ben CODE     joins, even in the middle of the quiz
 """
 
 import asyncio
 import sys
+import threading
+from dataclasses import dataclass, field
 
-import trio
+from failover.rooms import Game, GameContext, InvalidMove, Room, StateChanged, move, open_room, timer
 
-import failover
-from failover.machines import PLAIN, Rules
-
+SECONDS_PER_QUESTION = 30
 QUESTIONS = [
     ("What is 7 * 8?", "56"),
     ("Which planet is the largest?", "jupiter"),
@@ -21,68 +21,62 @@ QUESTIONS = [
 ]
 
 
-class Quiz(Rules):
-    """The replicated state, which survives a host migration: the current question and the scores."""
-
-    def first_state(self):
-        return {"number": 0, "points": {}}
-
-    def play(self, state, move, context):
-        match move:
-            case ["answer", int(number), str(name), str(answer)]:
-                if number != state["number"]:
-                    return "too late"
-                if answer.strip().lower() != QUESTIONS[number % len(QUESTIONS)][1]:
-                    return "no"
-                state["points"][name] = state["points"].get(name, 0) + 1
-                state["number"] += 1
-                return "right!"
-            case ["give up", int(number)] if context.sender is None and number == state["number"]:
-                state["number"] += 1
-        return ""
+@dataclass
+class Board:
+    question: int = 0
+    points: dict[str, int] = field(default_factory=dict)
 
 
-async def serve(host):
-    """Run the host's logic. This function uses trio because it runs in the member's background thread."""
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(skip_unanswered, host)
-        async for request in host.requests():
-            await request.propose()
+class Quiz(Game[Board]):
+    id = "org.example.quiz"
+    min_players = 1
+    join_in_progress = True
+
+    def setup(self, ctx: GameContext) -> Board:
+        ctx.start_timer(self.next_question, SECONDS_PER_QUESTION)
+        return Board()
+
+    @move
+    def answer(self, board: Board, ctx: GameContext, question: int, text: str) -> None:
+        if question != board.question:
+            raise InvalidMove("Too late.")
+        if text.strip().casefold() != QUESTIONS[question][1]:
+            raise InvalidMove("No.")
+        board.points[ctx.player.name] = board.points.get(ctx.player.name, 0) + 1
+        self.next_question(board, ctx)
+
+    @timer
+    def next_question(self, board: Board, ctx: GameContext) -> None:
+        """Move on. The timer is part of the replicated state, so it keeps running when the host changes."""
+        if board.question + 1 == len(QUESTIONS):
+            ctx.end(board.points)
+        else:
+            board.question += 1
+            ctx.start_timer(self.next_question, SECONDS_PER_QUESTION)
 
 
-async def skip_unanswered(host):
-    """Skip to the next question after 30 seconds without a correct answer."""
-    while True:
-        number = host.state["number"]
-        await trio.sleep(30)
-        host.propose(PLAIN.encode(["give up", number]))
+def read_answers(room: Room[Board]) -> None:
+    for line in sys.stdin:
+        if room.view:
+            room.send(Quiz.answer, room.view.question, line)
 
 
-async def show(member):
-    """Print each new question and each host migration."""
-    shown = None
-    while True:
-        for event in member.poll():
-            if isinstance(event, failover.HostChanged) and event.reason != "founded":
-                print(f"({event.name} is now the host)", flush=True)
-        state = member.state
-        if state["number"] != shown:
-            shown = state["number"]
-            print(state["points"], QUESTIONS[shown % len(QUESTIONS)][0], flush=True)
-        await asyncio.sleep(0.1)
-
-
-async def main(name, ticket=None):
-    options = {"serve": serve, "name": name, "ticket": ticket, "create": ticket is None}
-    async with failover.start_member(Quiz(), **options) as member:
-        if ticket is None:
-            print("For the others:", await member.invite(uses=8), flush=True)
-        display_task = asyncio.create_task(show(member))
-        while line := await asyncio.to_thread(sys.stdin.readline):
-            answer = ["answer", member.state["number"], name, line]
-            print(PLAIN.decode(await member.request(PLAIN.encode(answer))), flush=True)
-        display_task.cancel()
+async def main(name: str, code: str | None = None) -> None:
+    async with open_room(Quiz, code, name=name) as room:
+        print("Room code:", room.code)
+        if room.phase == "lobby":
+            await room.ready()
+        threading.Thread(target=read_answers, args=[room], daemon=True).start()
+        async for event in room.events():
+            if room.phase == "over":
+                print("Final score:", room.result)
+                break
+            if not isinstance(event, StateChanged):
+                print(event)
+            elif room.view:
+                seconds = room.time_left(Quiz.next_question) or 0
+                print(room.view.points, QUESTIONS[room.view.question][0], f"({seconds:.0f} s left)")
 
 
 if __name__ == "__main__":
-    asyncio.run(main(*sys.argv[1:3]))
+    asyncio.run(main(*sys.argv[1:]))

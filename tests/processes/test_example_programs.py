@@ -1,4 +1,4 @@
-"""Runs each program in docs/examples as three processes, and checks that it survives the loss of its host."""
+"""Runs each low-level program in docs/examples as three processes, and kills its host."""
 
 from __future__ import annotations
 
@@ -56,23 +56,6 @@ def test_the_counter_keeps_counting_when_the_host_is_killed(tmp_path, observer):
         _, before = counters.wait_for(lambda number, line: number == 2)
         counters.running[0].kill()
         counters.wait_for(lambda number, line: number == 1 and int(line) > int(before) + 6)
-
-
-def test_a_quiz_keeps_its_points_when_the_host_is_killed(tmp_path, observer):
-    script = local(EXAMPLES / "quiz.py", tmp_path, ('"name": name,', '"name": name, "bind": "127.0.0.1",'))
-    with programs(script) as quiz:
-        quiz.start("ada")
-        ticket = quiz.wait_for(lambda number, line: line.startswith("For the others: "))[1].split()[-1]
-        quiz.start("ben", ticket)
-        quiz.start("cyn", ticket)
-        quiz.wait_for(lambda number, line: number == 2 and "7 * 8" in line)
-        observer.wait_for_host()
-        quiz.type(1, "56")
-        quiz.wait_for(lambda number, line: number == 2 and "{'ben': 1} Which planet" in line)
-        quiz.running[0].kill()
-        quiz.wait_for(lambda number, line: "is now the host" in line)
-        quiz.type(2, "Jupiter")
-        quiz.wait_for(lambda number, line: number == 1 and "{'ben': 1, 'cyn': 1} How many bits" in line)
 
 
 def test_the_web_service_fails_over_and_keeps_its_visitor_count(tmp_path, monkeypatch, observer):

@@ -62,3 +62,8 @@ def test_every_docs_path_mentioned_in_code_or_pages_exists():
         if not (ROOT / name).exists()
     ]
     assert gone == []
+
+
+@pytest.mark.parametrize("page", ["README.md", "docs/build-a-game.md"])
+def test_a_game_author_can_start_without_the_vocabulary_of_the_internals(page):
+    assert re.findall(r"raft|digest|nursery", (ROOT / page).read_text(encoding="utf-8"), re.IGNORECASE) == []

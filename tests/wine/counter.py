@@ -1,4 +1,4 @@
-"""Runs the README's counter on three members, each on Windows or Linux, and kills the host."""
+"""Runs the shared counter example on three members, each on Windows or Linux, and kills the host."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _MEMBER = Path(__file__).with_name("counter_member.py")
 
 
 class ScenarioFailed(Exception):
-    """The cluster did not behave as the README says."""
+    """The cluster did not behave as expected."""
 
 
 @dataclass
@@ -104,18 +104,16 @@ class _Cluster:
             print(f"{member}: {line}", flush=True)
 
 
-def _readme_counter() -> str:
-    """Return the README's program, changed only to keep counting however slowly the members start."""
-    block = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    if block is None or "open_dictionary" not in block[1]:
-        raise ScenarioFailed("the first Python example in the README is not the counter")
-    return block[1].replace("range(100)", "range(100_000)")
+def _counter_program() -> str:
+    """Return the example, changed only to keep counting however slowly the members start."""
+    source = (ROOT / "docs" / "examples" / "shared_counter.py").read_text(encoding="utf-8")
+    return source.replace("range(100)", "range(100_000)")
 
 
 def run(windows: Windows, platforms: Sequence[Platform]) -> None:
     """Start a member on each platform, creating the cluster on the first. Kill the host, then restart it."""
     with tempfile.TemporaryDirectory(prefix="failover-wine-") as folder:
-        Path(folder, "counter.py").write_text(_readme_counter(), encoding="utf-8")
+        Path(folder, "counter.py").write_text(_counter_program(), encoding="utf-8")
         cluster = _Cluster(windows, Path(folder))
         try:
             _kill_host(cluster, platforms)

@@ -2,7 +2,7 @@
 
     python counter_member.py SCRIPT STORAGE [TICKET]
 
-Runs the README's counter in a child process, and kills that process when the standard input is closed. On
+Runs the counter example in a child process, and kills that process when the standard input is closed. On
 Windows that is TerminateProcess. A SIGKILL from Linux would instead leave the UDP port open in Wine's server.
 """
 

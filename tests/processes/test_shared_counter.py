@@ -1,8 +1,7 @@
-"""The README's example counts, survives the loss of its host, and resumes from its storage file."""
+"""The shared counter example counts, survives the loss of its host, and resumes from its storage file."""
 
 from __future__ import annotations
 
-import re
 import subprocess
 import sys
 from pathlib import Path
@@ -12,13 +11,13 @@ import pytest
 from tests.processes.programs import Programs
 from tests.waiting import DEADLINE_S
 
-README = Path(__file__).parents[2] / "README.md"
+EXAMPLE = Path(__file__).parents[2] / "docs" / "examples" / "shared_counter.py"
 
 
 @pytest.fixture
 def script(tmp_path):
-    """The README's example, with a shorter delay and a placeholder for the number of rounds."""
-    (example,) = re.findall(r"```python\n(.*?)```", README.read_text(encoding="utf-8"), re.DOTALL)
+    """The example, with a shorter delay and a placeholder for the number of rounds."""
+    example = EXAMPLE.read_text(encoding="utf-8")
     for slow, quick in (("range(100)", "range(ROUNDS)"), ("trio.sleep(1)", "trio.sleep(0.02)")):
         assert slow in example
         example = example.replace(slow, quick)

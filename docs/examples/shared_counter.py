@@ -1,0 +1,28 @@
+"""A counter in a replicated dictionary.
+
+python shared_counter.py a.db           creates a cluster and prints a ticket, or resumes from the file
+python shared_counter.py b.db TICKET    joins the cluster
+"""
+
+import sys
+
+import trio
+
+from failover.machines import open_dictionary
+
+
+def increment(state):  # state is a dictionary that all members share
+    state["total"] = state.get("total", 0) + 1
+    return state["total"]
+
+
+async def main(storage, ticket=None):
+    async with open_dictionary(storage=storage, ticket=ticket, create=not ticket) as game:
+        if not ticket:
+            print(await game.member.invite(uses=8), flush=True)
+        for _ in range(100):
+            print(await game.update(increment), flush=True)  # applied once, even during a host migration
+            await trio.sleep(1)
+
+
+trio.run(main, *sys.argv[1:])

@@ -1,0 +1,217 @@
+"""Runs the example games through `simulate`, and audits what their code saw on every computer.
+
+The simulator itself checks that the members' states agree. The audit below records the calls to the game by log
+index, and compares them with what the players sent and with the timers that the game started.
+"""
+
+from __future__ import annotations
+
+import functools
+import importlib.util
+import itertools
+import sys
+from collections import Counter, defaultdict
+from pathlib import Path
+
+import pytest
+
+from failover import UsageError
+from failover.rooms import PlayerChanged, Room, move
+from failover.rooms.context import CallContext
+from failover.rooms.conversion import decode_untrusted
+from failover.rooms.link import Link
+from failover.rooms.machine import RoomMachine
+from failover.testing import Violation, simulate
+from tests.tiers import long
+from tests.unit.rooms.games import Diary
+
+EXAMPLES = Path(__file__).parents[2] / "docs" / "examples"
+
+
+@functools.cache
+def example(path):
+    spec = importlib.util.spec_from_file_location(f"example_{Path(path).stem}", EXAMPLES / path)
+    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def tic_tac_toe(monkeypatch):
+    game = example("tic_tac_toe.py").TicTacToe
+
+    def check(board):
+        assert board.count("X") - board.count("O") in (0, 1)
+
+    return game, lambda room, rng: room.send(game.mark, rng.choice(room.view)), check
+
+
+def eights(monkeypatch):
+    module = example("cards/eights.py")
+    monkeypatch.setattr(module, "TURN_SECONDS", 0.7)
+
+    def play(room, rng):
+        fitting = [card for card in room.view.hand if card.fits(room.view.top)]
+        if room.view.turn == room.seat and fitting:
+            room.send(module.Eights.play, rng.choice(fitting))
+        elif rng.random() < 0.3:
+            room.send(module.Eights.draw)
+
+    def check(table):
+        cards = [*table.deck, *table.pile, *itertools.chain(*table.hands)]
+        assert len(cards) == len(set(cards)) == 52
+
+    return module.Eights, play, check
+
+
+def quiz(monkeypatch):
+    module = example("quiz.py")
+    monkeypatch.setattr(module, "SECONDS_PER_QUESTION", 1.5)
+
+    def play(room, rng):
+        question = room.view.question
+        room.send(module.Quiz.answer, question, module.QUESTIONS[question][1] if rng.random() < 0.05 else "no")
+
+    def check(board):
+        assert sum(board.points.values()) <= board.question + 1
+
+    return module.Quiz, play, check
+
+
+class Audit:
+    """Records one run. The first member to apply an entry records it, and all others must repeat it exactly."""
+
+    def __init__(self, monkeypatch):
+        self.totals = Counter()
+        self.reset()
+        for kind, name, wrapper in (
+            (RoomMachine, "apply", self._apply),
+            (RoomMachine, "_call", self._call),
+            (CallContext, "start_timer", self._start_timer),
+            (Link, "send", self._send),
+        ):
+            monkeypatch.setattr(kind, name, functools.partialmethod(_intercept, wrapper, getattr(kind, name)))
+
+    def reset(self):
+        self.entries = {}
+        self.sent = defaultdict(list)
+        self.seen = defaultdict(list)
+
+    def _apply(self, original, machine, command, context):
+        self._calls = []
+        reply = original(machine, command, context)
+        entry = (context.sender, context.time, command, self._calls, machine.room.phase)
+        assert self.entries.setdefault(context.index, entry) == entry
+        return reply
+
+    def _call(self, original, machine, name, player, arguments, move=None, time=None):
+        self._started = []
+        result = original(machine, name, player, arguments, move, time)
+        self._calls.append((name, player and player.id, time, self._started, machine.room.phase))
+        return result
+
+    def _start_timer(self, original, context, method, seconds):
+        self._started.append(context.time + seconds)
+        original(context, method, seconds)
+
+    def _send(self, original, link, call):
+        self.sent[link].append(call)
+        original(link, call)
+
+    def watch(self, room: Room):
+        self.seen[room] += [event for event in room.poll() if isinstance(event, PlayerChanged)]
+
+    def verify(self):
+        entries = [self.entries[index] for index in sorted(self.entries)]
+        self._verify_moves(entries)
+        self._verify_timers(entries)
+        self._verify_presence(entries)
+
+    def _verify_moves(self, entries):
+        """A process first sends a tick. Its next entries are its answered calls, and perhaps one in flight."""
+        applied = defaultdict(list)
+        for sender, _, command, _, _ in entries:
+            if sender is not None and decode_untrusted(command) == ["tick"]:
+                applied[sender].append([])
+            elif sender is not None:
+                applied[sender][-1].append(command)
+        for link, calls in self.sent.items():
+            commands = [call.command for call in calls]
+            answered = sum(call.reply.done() and _was_answered(call.reply) for call in calls)
+            options = commands[:answered], commands[: answered + 1]
+            assert any(run in options for run in applied[link.id]), "a move was lost, repeated or reordered"
+            self.totals["moves"] += answered
+
+    def _verify_timers(self, entries):
+        """Each example has one timer. It fires at its deadline, in the first entry that reaches the deadline."""
+        deadline = None
+        for _, now, _, calls, _ in entries:
+            for name, player, time, started, phase in calls:
+                if player is None and name != "setup":
+                    assert time == deadline <= now, "a timer fired early, twice, or after it was restarted"
+                    deadline = None
+                    self.totals["timers"] += 1
+                deadline = None if phase == "over" else started[-1] if started else deadline
+            assert deadline is None or deadline > now, "a timer did not fire"
+
+    def _verify_presence(self, entries):
+        away = set()
+        for name, player, *_ in itertools.chain.from_iterable(entry[3] for entry in entries):
+            if name == "setup":
+                away.clear()
+            elif name in ("on_disconnect", "on_reconnect"):
+                assert (player in away) == (name == "on_reconnect"), "presence hooks did not alternate"
+                away ^= {player}
+                self.totals[name] += 1
+        for events in self.seen.values():
+            for name in {event.name for event in events}:
+                changes = [event.change for event in events if event.name == name and "connected" in event.change]
+                assert changes == [("disconnected", "reconnected")[at % 2] for at in range(len(changes))]
+
+
+def _intercept(target, wrapper, original, *args, **kwargs):
+    return wrapper(original, target, *args, **kwargs)
+
+
+def _was_answered(reply):
+    return reply.exception() is None or type(reply.exception()).__name__ == "InvalidMove"
+
+
+@pytest.mark.parametrize("seeds", [range(4), *long(*(range(n, n + 12) for n in range(4, 100, 12)))], ids=str)
+@pytest.mark.parametrize("prepare", [tic_tac_toe, eights, quiz])
+def test_an_example_survives_crashes_partitions_and_restarts(prepare, seeds, monkeypatch):
+    game, act, check = prepare(monkeypatch)
+    audit = Audit(monkeypatch)
+
+    def play(room, rng):
+        act(room, rng)
+        audit.watch(room)
+
+    def trace(line):
+        if line.startswith("0.000000 member 0 starts its process number 1,"):  # a new run begins
+            audit.verify()
+            audit.reset()
+
+    report = simulate(game, play=play, check=check, seeds=seeds, seconds=20, trace=trace)
+    audit.verify()
+    print(report, audit.totals)
+    assert report.tenures > len(seeds)
+    assert min(audit.totals[name] for name in ("moves", "on_disconnect", "on_reconnect")) > 0
+    assert audit.totals["timers"] > 0 or prepare is tic_tac_toe
+
+
+class Buggy(Diary):
+    @move
+    def divide(self, journal, ctx):
+        return 1 / 0
+
+
+def test_a_bug_in_a_move_fails_the_simulation_with_its_seed():
+    with pytest.raises(Violation, match=r"seed 0: .*Buggy\.divide raised ZeroDivisionError"):
+        simulate(Buggy, play=lambda room, rng: room.send(Buggy.divide), seeds=[0])
+
+
+def test_an_async_player_is_refused_because_it_would_never_run():
+    async def play(room, rng): ...
+
+    with pytest.raises(UsageError, match="plain function"):
+        simulate(Diary, play=play)
