@@ -11,7 +11,6 @@ from failover.ids import Epoch, MemberId, Term, immutable
 from failover.node.runtime.context import NodeContext
 from failover.raft.effects import StopReason
 from failover.raft.membership import Membership
-from failover.raft.quorum import is_majority
 from failover.raft.status import CoreView, Role
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import MemberInfo
@@ -85,7 +84,7 @@ class HostChanges:
         then describes only the voter sets that lack a majority.
         """
         voter_sets = membership.voter_sets() if membership is not None else ()
-        lacking = [each for each in voter_sets if not is_majority(each, each - unresponsive)]
+        lacking = [each for each in voter_sets if 2 * len(each - unresponsive) <= len(each)]
         voters = frozenset[MemberId]().union(*(lacking or voter_sets))
         missing = sorted(voters & unresponsive)
         names = tuple(self._info(member).sanitized().name or member.hex()[:8] for member in missing)
