@@ -17,6 +17,7 @@
 docs/build-a-game.md is a tutorial. The package is built on the library's public API, in this order:
 
     game.py         Game, move, timer and the other names that the rules use
+    bulk.py         fast paths for conversion.py
     conversion.py   checks values against their annotations, and converts them to plain data
     schema.py       finds a game's state type, moves and timers
     state.py        the replicated state of a room, and the seating rules

@@ -11,16 +11,19 @@ from __future__ import annotations
 
 import dataclasses
 import enum
+import sys
 import types
 import typing
 from collections import abc
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
 from typing import Any, NewType
 
 import cbor2
 
 from failover import MalformedBytes, UsageError
 from failover.machines.coding import REFUSED_TAGS
+from failover.rooms.bulk import ATOMS, bulk_converter, has_slots
 
 DEPTH_MAX = 32
 """How deeply dataclasses and unannotated containers may be nested. The limit also stops reference cycles."""
@@ -34,8 +37,8 @@ Convert = Callable[[Any, int], Any]
 # Without an annotation, these CBOR tags distinguish tuples and sets from lists.
 _TUPLE_TAG, _SET_TAG = 41_001, 41_002
 _DECODERS = {tag: refuse for tag, refuse in REFUSED_TAGS.items() if tag not in (2, 3)}  # 2 and 3: big integers
-_ATOMS = frozenset({type(None), bool, int, float, bytes})
-"""The types whose values need no check beyond their type. Strings must also be valid Unicode."""
+_ATOMS = frozenset(ATOMS)
+_INDEXES = range(sys.maxsize)
 
 
 class Mismatch(UsageError):
@@ -58,6 +61,7 @@ class Converter:
         try:
             self._dump = _Compiler(is_loading=False).compile(annotation)
             self._load = _Compiler(is_loading=True).compile(annotation)
+            self._copy = _Compiler(is_loading=True, is_trusted=True).compile(annotation)
         except Mismatch as error:
             raise error.inside(name) from None
 
@@ -74,6 +78,10 @@ class Converter:
             return self._load(data, 0)
         except Mismatch as error:
             raise error.inside(self._name) from None
+
+    def copy(self, data: Plain) -> Any:
+        """Build a new value from the result of `dump`. This is faster than `load`, because it skips checks."""
+        return self._copy(data, 0)
 
 
 def encode(data: object) -> bytes:
@@ -92,8 +100,8 @@ def decode_untrusted(data: bytes) -> Any:
 class _Compiler:
     """Builds the conversion function for an annotation, in one direction: to plain data, or from it."""
 
-    def __init__(self, *, is_loading: bool) -> None:
-        self._is_loading = is_loading
+    def __init__(self, *, is_loading: bool, is_trusted: bool = False) -> None:
+        self._is_loading, self._is_trusted = is_loading, is_trusted
         self._dataclasses: dict[type, Convert] = {}
         self._convert_unannotated_dict = self._dict(Any, Any)
 
@@ -109,7 +117,7 @@ class _Compiler:
             return self._convert_unannotated
         if annotation is str:
             return _convert_str
-        if annotation is None or annotation in (type(None), bool, int, float, bytes):
+        if annotation is None or annotation in ATOMS:
             return _atom(annotation or type(None))
         if origin is typing.Literal:
             return self._choice(arguments)
@@ -174,16 +182,24 @@ class _Compiler:
 
         return load if self._is_loading else dump
 
-    def _list(self, annotation: Any) -> Convert:
+    def _many(self, annotation: Any) -> Callable[[Sequence[Any], int, Iterable[Any]], list[Any]]:
+        """Compile a function that converts a sequence of values, given their depth and their indexes or keys."""
         convert_item = self.compile(annotation)
-        unchanged = _ATOMS & {annotation}
+        bulk = bulk_converter(annotation, is_loading=self._is_loading, is_trusted=self._is_trusted)
+
+        def convert(values: Sequence[Any], depth: int, keys: Iterable[Any]) -> list[Any]:
+            converted = bulk(values) if depth < DEPTH_MAX else None
+            return _convert_items(convert_item, values, depth, keys) if converted is None else converted
+
+        return convert
+
+    def _list(self, annotation: Any) -> Convert:
+        convert_items = self._many(annotation)
 
         def convert(value: Any, depth: int) -> list[Any]:
             if type(value) is not list and type(value) is not tuple:
                 raise _wrong("a list", value)
-            if unchanged and unchanged.issuperset(map(type, value)):  # avoids a Python call for each number
-                return list(value)
-            return _convert_items(convert_item, value, depth)
+            return convert_items(value, depth, _INDEXES)
 
         return convert
 
@@ -214,21 +230,16 @@ class _Compiler:
     def _dict(self, key_annotation: Any, annotation: Any) -> Convert:
         if dataclasses.is_dataclass(key_annotation):
             raise Mismatch("has a dataclass as its key type, which cannot be stored; use a tuple")
-        convert_key, convert_item = self.compile(key_annotation), self.compile(annotation)
+        convert_keys, convert_items = self._many(key_annotation), self._many(annotation)
 
         def convert(value: Any, depth: int) -> dict[Any, Any]:
             if type(value) is not dict and not (self._is_loading and isinstance(value, abc.Mapping)):
                 raise _wrong("a dict", value)
-            items = []
-            for key, item in value.items():
-                try:
-                    converted_key = convert_key(key, depth)
-                except Mismatch as error:
-                    raise Mismatch(f"has a key that {error.problem}") from None
-                try:
-                    items.append((converted_key, convert_item(item, depth)))
-                except Mismatch as error:
-                    raise error.inside(f"[{key!r:.40}]") from None
+            try:
+                keys = convert_keys(list(value), depth, _INDEXES)
+            except Mismatch as error:
+                raise Mismatch(f"has a key that {error.problem}") from None
+            items = zip(keys, convert_items(list(value.values()), depth, value), strict=True)
             result: dict[Any, Any] = _hashed(dict, items)
             return result
 
@@ -237,7 +248,7 @@ class _Compiler:
     def _dataclass(self, kind: type[Any]) -> Convert:
         """Compile a dataclass. Like `copy.deepcopy`, loading calls neither `__init__` nor `__post_init__`."""
         names = [each.name for each in dataclasses.fields(kind)]
-        name_set, has_slots = set(names), any(vars(base).get("__slots__") for base in kind.__mro__)
+        name_set, is_slotted = set(names), has_slots(kind)
         fields: list[tuple[str, type | None, Convert]] = []
 
         def convert_fields(values: Any, depth: int) -> dict[str, Any]:
@@ -268,7 +279,7 @@ class _Compiler:
             if type(data) is not dict and not isinstance(data, abc.Mapping):
                 raise _wrong(f"a {kind.__name__}", data)
             value = object.__new__(kind)
-            if has_slots:
+            if is_slotted:
                 for name, item in convert_fields(data, depth).items():
                     object.__setattr__(value, name, item)
             else:
@@ -280,9 +291,7 @@ class _Compiler:
         hints = type_hints(kind)
         for name in names:
             try:
-                fields.append(
-                    (name, hints[name] if hints[name] in tuple(_ATOMS) else None, self.compile(hints[name]))
-                )
+                fields.append((name, hints[name] if hints[name] in ATOMS else None, self.compile(hints[name])))
             except Mismatch as error:
                 raise error.inside(f".{name}") from None
         return self._dataclasses[kind]
@@ -350,17 +359,19 @@ def _convert_str(value: Any, depth: int) -> str:
     return value
 
 
-def _convert_items(convert: Convert, items: Iterable[Any], depth: int) -> list[Any]:
+def _convert_items(
+    convert: Convert, items: Iterable[Any], depth: int, keys: Iterable[Any] = _INDEXES
+) -> list[Any]:
     converted: list[Any] = []
     try:
         for item in items:
             converted.append(convert(item, depth))
     except Mismatch as error:
-        raise error.inside(f"[{len(converted)}]") from None
+        raise error.inside(f"[{next(islice(keys, len(converted), None))!r:.40}]") from None
     return converted
 
 
-def _hashed(kind: type, items: list[Any]) -> Any:
+def _hashed(kind: type, items: Iterable[Any]) -> Any:
     try:
         return kind(items)
     except TypeError:

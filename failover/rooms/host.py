@@ -117,7 +117,7 @@ class _MatchHost:
 
     @property
     def state(self) -> Any:
-        return self._schema.state.load(self._host.state.room.game)
+        return self._schema.state.copy(self._host.state.room.game)
 
     @property
     def players(self) -> tuple[Player, ...]:

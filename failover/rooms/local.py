@@ -48,7 +48,7 @@ class LocalRoom(Generic[State]):
     @property
     def state(self) -> State:
         """A copy of the whole state."""
-        state: State = self._schema.state.load(self._machine.room.game)
+        state: State = self._schema.state.copy(self._machine.room.game)
         return state
 
     @property

@@ -129,7 +129,7 @@ class RoomMachine:
                 raise ValueError(f"the room has format {found!r:.20}; update the game")
             room = _ROOM.load(plain)
             if room.match:
-                self._schema.state.load(room.game)
+                room = replace(room, game=self._schema.state.dump(self._schema.state.load(room.game)))
         except Mismatch as error:
             raise ValueError(f"{error}; increase Game.version whenever you change the state's type") from None
         self.room = room
@@ -295,7 +295,7 @@ class RoomMachine:
                 state, value = self._game.setup(ctx), None
                 self._schema.check_declared(state)
             else:
-                state = self._schema.state.load(room.game)
+                state = self._schema.state.copy(room.game)
                 value = getattr(self._game, name)(state, ctx, **arguments)
             result = move.dump_result(value) if move else None
             self.room = replace(ctx.room, game=self._schema.state.dump(state))

@@ -37,7 +37,7 @@ class Frame:
         """The result of `Game.view` or `Game.spectator_view`, or None before the first match."""
         if not self.room.match:
             return None
-        game, state = self.schema.game, self.schema.state.load(self.room.game)
+        game, state = self.schema.game, self.schema.state.copy(self.room.game)
         if self.me is None or self.me.seat == NO_SEAT:
             return game.spectator_view(state)
         return game.view(state, self.me)

@@ -54,7 +54,7 @@ class SimulatedRoom:
         """Report any bug in the game's code, and pass the game's state to `check` if a match has started."""
         self._raise_bug()
         if check is not None and machine.room.match:
-            check(self._schema.state.load(machine.room.game))
+            check(self._schema.state.copy(machine.room.game))
 
     @contextmanager
     def seeded(self, seed: int) -> Iterator[None]:

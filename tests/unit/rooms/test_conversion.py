@@ -68,6 +68,7 @@ def everything(**changed):
 
 def stored(annotation, value):
     converter = Converter(annotation, "state")
+    assert converter.copy(converter.dump(value)) == value
     return converter.load(decode_untrusted(encode(converter.dump(value))))
 
 
@@ -149,6 +150,37 @@ def cyclic():
 def test_a_value_that_cannot_be_stored_is_named(value, message):
     with pytest.raises(Mismatch) as raised:
         Converter(Everything, "state").dump(value)
+    assert message in str(raised.value)
+
+
+@dataclass
+class Unit:
+    name: str
+    speed: float
+
+
+def test_the_fast_path_for_small_dataclasses_makes_independent_copies():
+    units = {1: Unit("a", 1.5), 2: Unit("b", 2.5)}
+    converter = Converter(dict[int, Unit], "state")
+    plain = converter.dump(units)
+    units[1].name = converter.copy(plain)[2].name = "changed"
+    assert converter.copy(plain) == converter.load(plain) == {1: Unit("a", 1.5), 2: Unit("b", 2.5)}
+    assert encode(converter.dump({1: Unit("é", 1)})) == encode({1: {"name": "é", "speed": 1.0}})
+
+
+@pytest.mark.parametrize(
+    ("unit", "message"),
+    [
+        (Unit("a", "fast"), "state['x'].speed must be a float, got 'fast'"),
+        (Unit("\ud800", 1.0), "state['x'].name is not valid Unicode"),
+        (with_attribute(Unit("a", 1.0), "typo"), "state['x'].typo is not a field of Unit"),
+        (Joker("a"), "state['x'] must be a Unit, got Joker"),
+    ],
+    ids=range(4),
+)
+def test_the_fast_path_rejects_what_the_slow_path_rejects(unit, message):
+    with pytest.raises(Mismatch) as raised:
+        Converter(dict[str, Unit], "state").dump({"good": Unit("a", 1.0), "x": unit})
     assert message in str(raised.value)
 
 

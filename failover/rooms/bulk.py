@@ -1,0 +1,59 @@
+"""Fast paths for converting many simple values at once, such as a list of numbers or of small dataclasses.
+
+A room copies its whole state twice per move. These functions work on a column of values at a time, so that the
+loops run in C. Each returns None if anything is unusual. The caller then converts the values one by one, which
+gives the same result or names the field that is wrong.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import typing
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from itertools import repeat
+from operator import itemgetter
+from typing import Any
+
+ATOMS = (type(None), bool, int, float, bytes)
+"""The types whose values need no check beyond their type. Strings must also be valid Unicode."""
+
+Bulk = Callable[[Sequence[Any]], list[Any] | None]
+
+
+def bulk_converter(annotation: Any, *, is_loading: bool, is_trusted: bool) -> Bulk:
+    """Return the fast path for values of one type. Values that are trusted are copied without being checked."""
+    if annotation in (*ATOMS, str):
+        return list if is_trusted else lambda values: list(values) if _all_are(annotation, values) else None
+    if not (isinstance(annotation, type) and dataclasses.is_dataclass(annotation)):
+        return lambda values: None
+    hints = typing.get_type_hints(annotation)
+    fields = {each.name: hints[each.name] for each in dataclasses.fields(annotation)}
+    if has_slots(annotation) or not all(kind in (*ATOMS, str) for kind in fields.values()):
+        return lambda values: None
+
+    def dump(values: Sequence[Any]) -> list[Any] | None:
+        if not _all_are(annotation, values):
+            return None
+        records = list(map(dict.copy, map(vars, values)))
+        if not set(map(tuple, records)) <= {tuple(fields)}:
+            return None
+        is_valid = all(_all_are(kind, list(map(itemgetter(name), records))) for name, kind in fields.items())
+        return records if is_valid else None
+
+    def copy(records: Sequence[Any]) -> list[Any]:
+        values = list(map(object.__new__, repeat(annotation, len(records))))
+        deque(map(object.__setattr__, values, repeat("__dict__"), map(dict.copy, records)), maxlen=0)
+        return values
+
+    return dump if not is_loading else copy if is_trusted else lambda values: None
+
+
+def has_slots(kind: type) -> bool:
+    """Return whether instances of the class keep any attributes outside their `__dict__`."""
+    return any(vars(base).get("__slots__") for base in kind.__mro__)
+
+
+def _all_are(kind: type, values: Iterable[Any]) -> bool:
+    types = list(map(type, values))
+    return types.count(kind) == len(types) and (kind is not str or all(map(str.isascii, values)))
