@@ -64,10 +64,10 @@ async def _tick(host: Host[RoomView]) -> None:
     while True:
         room = host.state.room
         if not room.timers:
-            await host.state.changed.wait()
+            await host.state.rescheduled.wait()
         elif (delay := min(room.timers[0].deadline, room.time + TICK_S) - host.time) > 0:
             with trio.move_on_after(max(delay, 0.001)):
-                await host.state.changed.wait()
+                await host.state.rescheduled.wait()
         else:
             await _commit(host, ["tick"])
 
@@ -89,7 +89,7 @@ async def _run_during_matches(schema: Schema, host: Host[RoomView], on_bug: OnBu
             if phase == "playing":
                 nursery.start_soon(_run_hook, schema, _MatchHost(schema, host, match), on_bug)
             while (host.state.room.phase, host.state.room.match) == (phase, match):
-                await host.state.changed.wait()
+                await host.state.rescheduled.wait()
             nursery.cancel_scope.cancel()
 
 

@@ -62,6 +62,9 @@ class RoomView:
 
     room: RoomState
     changed: Signal
+    """Notified after every batch of commands."""
+    rescheduled: Signal
+    """Notified only when the phase or the timers change, so that other moves do not wake the host's tasks."""
 
 
 OnBug = Callable[[str, Exception], None]
@@ -78,7 +81,8 @@ class RoomMachine:
 
     def __init__(self, schema: Schema, on_bug: OnBug = log_bug) -> None:
         self._schema, self._game, self._on_bug = schema, schema.game, on_bug
-        self._changed = Signal()
+        self._changed, self._rescheduled = Signal(), Signal()
+        self._schedule: object = None
         self._context: Context
         self.room = RoomState()
         self.application_id, self.version = self._game.id, self._game.version
@@ -114,7 +118,10 @@ class RoomMachine:
     def view(self) -> RoomView:
         """Return the current state. The library calls this after each batch of commands."""
         self._changed.notify()
-        return RoomView(self.room, self._changed)
+        if (schedule := (self.room.phase, self.room.match, self.room.timers)) != self._schedule:
+            self._schedule = schedule
+            self._rescheduled.notify()
+        return RoomView(self.room, self._changed, self._rescheduled)
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield the encoded state in chunks."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -24,9 +25,19 @@ from failover.rooms.saved import SavedRoom
 from failover.rooms.schema import Schema
 
 DIGEST_EVERY = 16
-"""Games make few moves, so rooms compare their states more often than other members do."""
+SUMMARY_POLL_S = 0.25
 INVITATION_WAIT_S = 2.0
 """How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
+
+
+def default_settings() -> failover.Settings:
+    """Return settings for a cluster with few commands.
+
+    Its members compare states often. The host also announces each commit at once, instead of waiting for another
+    command to carry the news, because a player is waiting to see the move.
+    """
+    settings = failover.Settings(digest_every=DIGEST_EVERY)
+    return replace(settings, timing=replace(settings.timing, notice_s=0.0))
 
 
 @ki_protected
@@ -38,9 +49,10 @@ class Session:
     ) -> None:
         self._schema, self._target, self._listed = schema, target, listed
         self._name = target.name if isinstance(target, SavedRoom) else name
-        self._options = {"settings": failover.Settings(digest_every=DIGEST_EVERY), **options}
+        self._options = {"settings": default_settings(), **options}
         self._surroundings = options.get("surroundings") or failover.Surroundings()
         self._path: Path | None = None
+        self._summary: tuple[list[str], str] | None = None
         self._closing = trio.Event()
         self._is_leaving = False
         self.link = Link(self._surroundings.clock)
@@ -60,6 +72,7 @@ class Session:
                 await link.wait_until(lambda: link.latest or link.paused)
                 with trio.move_on_after(INVITATION_WAIT_S):
                     await link.wait_until(lambda: link.ticket or link.paused)
+                self._save_summary()
                 yield
             finally:
                 self._closing.set()
@@ -91,6 +104,8 @@ class Session:
         finally:
             if has_left and self._path is not None:
                 saved.delete(self._path)
+                self._path = None
+            self._save_summary()
             self.link.close(reason)
 
     async def _open_first(self, stack: AsyncExitStack) -> Member[RoomView]:
@@ -151,14 +166,16 @@ class Session:
         return has_left, error
 
     async def _keep_summary(self) -> None:
-        link, written = self.link, None
         while True:
-            if link.latest is not None and self._path is not None:
-                summary = [each.name for each in link.latest[0].players], link.code
-                if summary != written:
-                    saved.write_summary(self._path, self._schema.game, self._name, *summary)
-                    written = summary
-            await link.changed.wait()
+            await trio.sleep(SUMMARY_POLL_S)
+            self._save_summary()
+
+    def _save_summary(self) -> None:
+        if self.link.latest is not None and self._path is not None:
+            summary = [each.name for each in self.link.latest[0].players], self.link.code
+            if summary != self._summary:
+                saved.write_summary(self._path, self._schema.game, self._name, *summary)
+                self._summary = summary
 
 
 def _letters(code: str) -> str:

@@ -1,7 +1,8 @@
 """Measures what a room adds to a request, and the cost of polling an idle room.
 
-Three processes each run a raw member and a room, both with storage files. A player other than the host alternates
-between a raw request and a move, so that both see the same background noise.
+Each process runs a raw member and a room, both with storage files. The player who joined last alternates between
+batches of raw requests and moves, so that both see the same background noise. One member shows the work that each
+computer does. Three members add the network, but they compete for this computer's cores.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from tests.waiting import DEADLINE_S, wait_for
 
 MODULE = "tests.benchmarks.rooms"
 GOALS_MS = {10_000: 1.0, 100_000: 10.0}
+BATCH = 25
 SHAPES = ("numbers", "dataclasses")
 
 
@@ -61,7 +63,7 @@ def world_of(shape: str, size: int) -> World:
 
 class Strategy(Game[World]):
     id = "org.failover.benchmark"
-    min_players = 3
+    min_players, join_in_progress = 1, True
 
     def setup(self, ctx: GameContext) -> World:
         return World()
@@ -85,33 +87,39 @@ class Empty(Rules):
 def rooms(bench: Bench) -> list[Row]:
     """Measure moves with states of each size and shape, and an idle poll."""
     bench.say("rooms: a move against a raw request")
+    return [*_measure(bench, ["Ada"], "one member"), *_measure(bench, ["Ada", "Ben", "Cyn"], "three members")]
+
+
+def _measure(bench: Bench, names: list[str], label: str) -> list[Row]:
     rows = []
     with bench.storages("sqlite") as folder, ExitStack() as stack:
         options: dict[str, Any] = {"folder": str(folder)}
-        for name in ("Ada", "Ben", "Cyn"):
+        for name in names:
             player = stack.enter_context(Child(MODULE, {"name": name, **options}))
             options = player.wait(0) | options
         for size, goal in GOALS_MS.items():
             for shape in SHAPES:
-                took = player.ask("moves", shape=shape, size=size, count=bench.sizes.disk_latencies // 4)
-                name = f"room: extra latency of a move, {size // 1000} kB of {shape}"
+                count = bench.sizes.disk_latencies // 4
+                took = player.ask("moves", shape=shape, size=size, count=count, voters=len(names))
+                name = f"room, {label}: extra latency, {size // 1000} kB of {shape}"
                 rows.append(Row(name=name, value=took["move"] - took["raw"], unit="ms", goal=at_most(goal)))
-        rows.append(Row(name="room: latency of a raw request", value=took["raw"], unit="ms"))
-        rows.append(
-            Row(name="room: idle poll and view", value=player.ask("idle")["us"], unit="µs", goal=at_most(50))
-        )
-    return rows
+        idle_us = player.ask("idle")["us"]
+    return [
+        *rows,
+        Row(name=f"room, {label}: raw request", value=took["raw"], unit="ms"),
+        Row(name=f"room, {label}: idle poll and view", value=idle_us, unit="us", goal=at_most(50)),
+    ]
 
 
 def _time_moves(member: Any, room: Room[Any], shape: str, size: int, count: int) -> dict[str, float]:
     room.send(Strategy.fill, shape, size).result(DEADLINE_S)
     took: dict[str, list[float]] = {"raw": [], "move": []}
-    for _ in range(count):
+    for _ in range(max(1, count // BATCH)):
         for kind, send in (("raw", lambda: member.request(b"step")), ("move", lambda: room.send(Strategy.step))):
-            time.sleep(0.005 + size / 5e6)  # lets the other members finish, as they do between a player's moves
-            began = time.perf_counter()
-            send().result(DEADLINE_S)
-            took[kind].append((time.perf_counter() - began) * 1000)
+            for _ in range(BATCH):
+                began = time.perf_counter()
+                send().result(DEADLINE_S)
+                took[kind].append((time.perf_counter() - began) * 1000)
     return {kind: statistics.median(samples) for kind, samples in took.items()}
 
 
@@ -123,12 +131,14 @@ def _play(name: str, folder: str, raw_ticket: str = "", room_ticket: str = "", *
         Empty(), storage=storage, ticket=raw_ticket or None, create=not raw_ticket, **local
     )
     room = join_room(Strategy, room_ticket, **local) if room_ticket else create_room(Strategy, **local)
-    room.ready().result(DEADLINE_S)
+    room.ready()
     tickets = {"raw_ticket": raw_ticket or member.invite(uses=2).result(DEADLINE_S), "room_ticket": room.ticket}
     print(json.dumps({"number": 0, **tickets}), flush=True)
     for request in map(json.loads, sys.stdin):
-        wait_for(lambda: sum(each.votes for each in member.status().result().members) == 3, "three voters")
         if request["do"] == "moves":
+            wait_for(
+                lambda n=request["voters"]: sum(m.votes for m in member.status().result().members) == n, "voters"
+            )
             result = _time_moves(member, room, request["shape"], request["size"], request["count"])
         else:
             samples = timeit.repeat(lambda: (room.poll(), room.view), number=1000, repeat=21)
