@@ -28,6 +28,8 @@ DIGEST_EVERY = 16
 SUMMARY_POLL_S = 0.25
 INVITATION_WAIT_S = 2.0
 """How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
+_NOT_RESUMABLE = (BadTicket, failover.NotAdmitted, StorageInUse, failover.StorageCorrupt, failover.StorageCopied)
+"""A saved room with one of these errors is another room, or the player was kicked from it, or it is unusable."""
 
 
 def default_settings() -> failover.Settings:
@@ -116,15 +118,15 @@ class Session:
                 raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
             return await self._open(stack, target.path)
         if target is not None:
-            mine = [room for room in saved.saved_rooms(game) if room.name == self._name]
+            mine = [room for room in saved.saved_rooms(game) if _folded(room.name) == _folded(self._name)]
             for room in mine:  # a paused room does not answer to its code, so compare the codes first
                 if room.code and _letters(room.code) == _letters(target):
-                    with suppress(StorageInUse):
+                    with suppress(*_NOT_RESUMABLE):
                         return await self._open(stack, room.path)
             with suppress(BadTicket):  # the target is not a short code, so it is a ticket
                 target = await failover.ticket_by_code(target, **self._discovery_options())
             for room in mine:
-                with suppress(BadTicket, StorageInUse, failover.StorageCorrupt, failover.StorageCopied):
+                with suppress(*_NOT_RESUMABLE):
                     return await self._open(stack, room.path, ticket=target)
         path = saved.new_path(game)
         try:
@@ -176,6 +178,10 @@ class Session:
             if summary != self._summary:
                 saved.write_summary(self._path, self._schema.game, self._name, *summary)
                 self._summary = summary
+
+
+def _folded(name: str) -> str:
+    return str(name).strip().casefold()
 
 
 def _letters(code: str) -> str:

@@ -28,7 +28,7 @@ class Window:
         self.room = room
         self.message = ""
         self.screen = pygame.display.set_mode((WIDTH, HEIGHT))
-        self.font = pygame.font.Font(None, 26)
+        self.font = pygame.font.Font(None, 24)
         pygame.display.set_caption(f"Crazy Eights: {name}")
 
     def run(self) -> None:

@@ -214,7 +214,7 @@ async def test_a_crashed_player_gets_the_same_seat_back(party, invitation):
     assert (saved.players, saved.code) == (("Ada", "Ben", "Cyn"), ben.room.code)
     typed = f" {ben.room.code.lower().replace('-', ' ')}\r\n"
     target = {"code": ben.room.code, "ticket": ben.room.ticket, "typed": typed, "saved": saved}[invitation]
-    again = await party.open(Diary, "Ada", target)
+    again = await party.open(Diary, "ada " if invitation == "typed" else "Ada", target)
     assert (again.room.seat, again.room.phase) == (0, "playing")
     await ben.until(lambda room: room.view.lines == ["disconnect Ada", "reconnect Ada"])
     assert [each.change for each in ben.seen(PlayerChanged) if each.name == "Ada"][1:] == [
@@ -307,6 +307,17 @@ async def test_a_kicked_player_is_informed_and_the_code_changes(party):
         await cyn.room.send(Diary.write, "hello")
     await ben.until(lambda room: "leave Cyn" in room.view.lines and room.code != code)
     assert sorted(room.name for room in saved_rooms(Diary)) == ["Ada", "Ben"]
+
+
+async def test_a_player_who_was_kicked_while_away_can_join_again_with_the_new_code(party):
+    ada, _, cyn = await party.match(OpenDiary)
+    code = ada.room.code
+    await cyn.close()
+    await ada.room.kick(2)
+    await ada.until(lambda room: room.code != code)
+    again = await party.open(OpenDiary, "Cyn", ada.room.code)
+    assert (again.room.phase, again.room.is_closed) == ("playing", False)
+    assert again.room.view.lines[-1] == "join Cyn"
 
 
 async def test_closing_sends_pending_moves_and_keeps_the_seat_but_leaving_does_not(party):
