@@ -1,7 +1,9 @@
-"""Extracts the two programs from docs/how-to/add-to-your-game.md and plays each one in three terminals."""
+"""Extracts the game from docs/how-to/add-to-your-game.md and plays each of its programs in three terminals."""
 
 from __future__ import annotations
 
+import importlib
+import os
 import random
 import re
 import subprocess
@@ -14,9 +16,11 @@ from pathlib import Path
 
 import pytest
 
+from failover.testing import Command, check_deterministic
 from tests.waiting import DEADLINE_S, wait_for
 
 PAGE = Path(__file__).parents[2] / "docs" / "how-to" / "add-to-your-game.md"
+PROGRAMS = ("tag_trio.py", "tag_loop.py")
 PLAYERS = ("ada", "ben", "cyn")
 STREET = re.compile(r"[a-z*.]{24}((?:  \S+ \d+)+)(  \(host\))?")
 HOSTS = re.compile(r"(\S+) hosts: (\d+) ms of silence \+ (\d+) ms of election")
@@ -24,12 +28,15 @@ STEP = re.compile(r"step (\d+)")
 REFUSED = re.compile(r"no: (that cell is occupied|\d\.\d s to wait)")
 GREETING = "type a or d, and Enter"
 WARNING = re.compile(r"WARNING: (?P<reachable>\d) of \d reachable")
-TICKET = re.compile(r"(?:ticket: )?(failover1-[a-z2-7]+)")
+TICKET = re.compile(r"ticket: (failover1-[a-z2-7]+)")
 
 
-def programs() -> list[str]:
-    """Return the page's two programs: the trio version, then the version with its own game loop."""
-    return re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)[:2]
+def save_example(folder: Path) -> None:
+    """Save the page's code blocks under the names that the page gives them."""
+    blocks = re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
+    assert [name for name, _ in blocks] == ["tag.py", *PROGRAMS]
+    for name, code in blocks:
+        (folder / name).write_text(code, encoding="utf-8")
 
 
 class Terminal:
@@ -165,9 +172,8 @@ class Table:
 
 @pytest.fixture(params=[0, 1], ids=["trio", "loop"])
 def table(request, tmp_path, relaxed_timing):
-    script = tmp_path / "tag.py"
-    script.write_text(programs()[request.param], encoding="utf-8")
-    table = Table(script, random.Random(request.param))
+    save_example(tmp_path)
+    table = Table(tmp_path / PROGRAMS[request.param], random.Random(request.param))
     yield table
     table.close()
 
@@ -220,13 +226,22 @@ def test_the_last_player_is_warned_of_quorum_loss_and_can_exit_cleanly(table, ob
     assert cyn.strange() == []
 
 
-def test_both_programs_have_at_most_60_lines_of_at_most_115_columns():
-    assert [len(each.splitlines()) <= 60 for each in programs()] == [True, True]
-    assert max(len(line) for each in programs() for line in each.splitlines()) <= 115
+def test_the_two_programs_can_join_the_same_game(table):
+    ticket = table.start("ada").wait_for_line(TICKET)[1]
+    (other,) = set(PROGRAMS) - {table.script.name}
+    table.script = table.script.with_name(other)
+    table.start("ben", ticket)
+    table.wait_until_all_know({"ada": 0, "ben": 0})
+    table.play(2)
+    table.wait_until_all_know({name: len(terminal.steps()) for name, terminal in table.playing.items()})
+    assert [terminal.strange() for terminal in table.started] == [[], []]
 
 
-def test_the_game_is_the_same_in_both_programs():
-    first, second = (
-        re.search(r"CELLS, MONSTER = .*?rolled here, never in apply\n", each, re.DOTALL)[0] for each in programs()
-    )
-    assert first == second
+def test_the_state_machine_is_deterministic_and_survives_snapshots(tmp_path, monkeypatch):
+    save_example(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    rng = random.Random(0)
+    bodies = [b"a", b"d", b"a", b"d", b"+ada", b"+", b"+\xff", b""]
+    commands = [Command(body=rng.choice(bodies), sender=rng.choice([0, 1, None])) for _ in range(200)]
+    check_deterministic(importlib.import_module("tag").Tag, commands)
