@@ -5,8 +5,11 @@ import trio
 import failover
 
 
-class Counter:  # the state machine, replicated on every member
-    total = 0
+class Counter:
+    """The state machine, replicated on every member."""
+
+    def __init__(self) -> None:
+        self.total = 0
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
         self.total += 1  # must be deterministic for any command
@@ -25,7 +28,7 @@ class Counter:  # the state machine, replicated on every member
         return self.total.to_bytes(16, "big")
 
 
-async def main(storage: str, ticket: str | None) -> None:
+async def main(storage: str, ticket: str | None = None) -> None:
     async with failover.open_member(Counter(), storage=storage, ticket=ticket, create=ticket is None) as member:
         if ticket is None:
             print(await member.invite(uses=8), flush=True)
@@ -35,4 +38,4 @@ async def main(storage: str, ticket: str | None) -> None:
             await trio.sleep(1)
 
 
-trio.run(main, sys.argv[1], sys.argv[2] if len(sys.argv) > 2 else None)
+trio.run(main, *sys.argv[1:])

@@ -34,7 +34,8 @@ async def serve(host):
     async def handle_connection(stream):
         async with stream:
             await stream.receive_some(65_536)
-            number = PLAIN.decode(await host.commit(PLAIN.encode("visit")))  # the count survives a host crash
+            reply = await host.commit(PLAIN.encode("visit"))  # the count survives a host crash
+            number = PLAIN.decode(reply)
             page = f"You are visitor {number}.\n".encode()
             head = f"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {len(page)}\r\n\r\n".encode()
             await stream.send_all(head + page)
@@ -47,10 +48,16 @@ async def serve(host):
 
 
 async def main(port):
-    group = failover.Group(addresses=ADDRESSES, secret=SECRET)
-    options = {"serve": serve, "group": group, "bind": "127.0.0.1", "port": port, "name": str(port)}
-    options["settings"] = failover.Settings.steady()  # tolerate stalls of up to a second without a failover
-    async with failover.open_member(Visits(), storage=f"service-{port}.db", **options):
+    async with failover.open_member(
+        Visits(),
+        serve=serve,
+        storage=f"service-{port}.db",
+        name=str(port),
+        group=failover.Group(addresses=ADDRESSES, secret=SECRET),
+        bind="127.0.0.1",
+        port=port,
+        settings=failover.Settings.steady(),  # tolerate stalls of up to a second without a failover
+    ):
         await trio.sleep_forever()
 
 

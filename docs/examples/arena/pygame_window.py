@@ -9,8 +9,12 @@ import sys
 import pygame
 from arena import GHOST, HEIGHT, WIDTH, Game
 
-BACKGROUND, GOLD, WHITE, GRAY = (16, 20, 30), (240, 190, 60), (235, 238, 245), (150, 160, 180)
-OWN, OTHERS = (90, 200, 250), (250, 130, 110)
+BACKGROUND = (16, 20, 30)
+GOLD = (240, 190, 60)
+WHITE = (235, 238, 245)
+GRAY = (150, 160, 180)
+OWN = (90, 200, 250)
+OTHERS = (250, 130, 110)
 
 
 def draw(screen, font, game):
@@ -34,14 +38,17 @@ def draw_text(screen, font, text, x, y, color):
 def main(name, ticket=None):
     game = Game(name, ticket)
     pygame.init()
-    screen, clock = pygame.display.set_mode((WIDTH, HEIGHT)), pygame.time.Clock()
+    screen = pygame.display.set_mode((WIDTH, HEIGHT))
+    clock = pygame.time.Clock()
     pygame.display.set_caption(f"Arena: {name}")
     font = pygame.font.Font(None, 24)
     with game.member:  # if this member is the host, leaving the block hands over the role
         while not pygame.event.get(pygame.QUIT):
             pygame.event.pump()
             keys = pygame.key.get_pressed()
-            game.frame(keys[pygame.K_RIGHT] - keys[pygame.K_LEFT], keys[pygame.K_DOWN] - keys[pygame.K_UP])
+            right = keys[pygame.K_RIGHT] - keys[pygame.K_LEFT]
+            down = keys[pygame.K_DOWN] - keys[pygame.K_UP]
+            game.frame(right, down)
             draw(screen, font, game)
             clock.tick(60)
 

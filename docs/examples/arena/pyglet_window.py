@@ -11,31 +11,42 @@ from arena import GHOST, HEIGHT, WIDTH, Game
 from pyglet.window import key
 
 BACKGROUND = (16 / 255, 20 / 255, 30 / 255, 1)
-GOLD, WHITE, GRAY = (240, 190, 60, 255), (235, 238, 245, 255), (150, 160, 180, 255)
-OWN, OTHERS = (90, 200, 250, 255), (250, 130, 110, 255)
+GOLD = (240, 190, 60, 255)
+WHITE = (235, 238, 245, 255)
+GRAY = (150, 160, 180, 255)
+OWN = (90, 200, 250, 255)
+OTHERS = (250, 130, 110, 255)
 
 
 class Renderer:
     """Reuses circles and labels between frames, because creating them is slow in pyglet."""
 
     def __init__(self):
-        self.batch, self.circles, self.texts = pyglet.graphics.Batch(), [], []
+        self.batch = pyglet.graphics.Batch()
+        self.circles = []
+        self.texts = []
 
     def draw(self, circles, texts):
         for number, (x, y, radius, color) in enumerate(circles):
             if number == len(self.circles):
                 self.circles.append(pyglet.shapes.Circle(0, 0, 1, batch=self.batch))
             circle = self.circles[number]
-            circle.position, circle.radius, circle.color = (x, HEIGHT - y), radius, color  # the y axis points up
+            circle.position = (x, HEIGHT - y)  # the y axis points up
+            circle.radius = radius
+            circle.color = color
         for number, (x, y, text, color) in enumerate(texts):
             if number == len(self.texts):
                 self.texts.append(pyglet.text.Label(anchor_x="center", anchor_y="center", batch=self.batch))
             label = self.texts[number]
-            label.position, label.color = (x, HEIGHT - y, 0), color
+            label.position = (x, HEIGHT - y, 0)
+            label.color = color
             if label.text != text:
                 label.text = text
-        for unused in (*self.circles[len(circles) :], *self.texts[len(texts) :]):
-            unused.position = (-100, -100, 0)[: len(unused.position)]
+        # Move the unused circles and labels off the screen.
+        for circle in self.circles[len(circles) :]:
+            circle.position = (-100, -100)
+        for label in self.texts[len(texts) :]:
+            label.position = (-100, -100, 0)
         self.batch.draw()
 
 
@@ -51,8 +62,10 @@ def show(renderer, game):
 
 
 def main(name, ticket=None):
-    game, renderer = Game(name, ticket), Renderer()
-    window, keys = pyglet.window.Window(WIDTH, HEIGHT, f"Arena: {name}"), key.KeyStateHandler()
+    game = Game(name, ticket)
+    renderer = Renderer()
+    window = pyglet.window.Window(WIDTH, HEIGHT, f"Arena: {name}")
+    keys = key.KeyStateHandler()
     window.push_handlers(keys)
     pyglet.gl.glClearColor(*BACKGROUND)
 
@@ -62,7 +75,9 @@ def main(name, ticket=None):
         show(renderer, game)
 
     def frame(_):
-        game.frame(keys[key.RIGHT] - keys[key.LEFT], keys[key.DOWN] - keys[key.UP])
+        right = keys[key.RIGHT] - keys[key.LEFT]
+        down = keys[key.DOWN] - keys[key.UP]
+        game.frame(right, down)
 
     pyglet.clock.schedule_interval(frame, 1 / 60)
     with game.member:  # if this member is the host, leaving the block hands over the role

@@ -14,6 +14,7 @@ import time
 from failover_client import SidecarError, SidecarGame
 
 CELLS = 24
+DIRECTIONS = {"a": -1, "d": 1}
 
 
 class Street(SidecarGame):
@@ -42,19 +43,22 @@ class Street(SidecarGame):
         cell = (player["cell"] + step) % CELLS
         if cell in taken:
             return "that cell is occupied"
-        player["cell"], player["steps"] = cell, player["steps"] + 1
+        player["cell"] = cell
+        player["steps"] += 1
         return f"step {player['steps']}"
 
     # --- display ---
 
     def on_message(self, message):
         if message["type"] == "host_changed" and message["reason"] != "founded":
-            print(f"{message['name']} hosts: {message['silence_ms'] + message['election_ms']:.0f} ms", flush=True)
+            duration_ms = message["silence_ms"] + message["election_ms"]
+            print(f"{message['name']} hosts: {duration_ms:.0f} ms", flush=True)
 
     def show(self):
         cells = {each["cell"]: each["name"][:1] for each in self.players.values()}
         scores = "".join(f"  {each['name']} {each['steps']}" for each in self.players.values())
-        print("".join(cells.get(cell, ".") for cell in range(CELLS)) + scores, flush=True)
+        street = "".join(cells.get(cell, ".") for cell in range(CELLS))
+        print(street + scores, flush=True)
 
     async def step(self, step):
         started = time.monotonic()
@@ -62,12 +66,14 @@ class Street(SidecarGame):
             answer = await self.request({"step": step})
         except SidecarError as error:
             answer = str(error)
-        print(f"{answer}, {1000 * (time.monotonic() - started):.0f} ms", flush=True)
+        elapsed_ms = 1000 * (time.monotonic() - started)
+        print(f"{answer}, {elapsed_ms:.0f} ms", flush=True)
 
 
 async def main(*arguments):
     game = Street()
-    await game.start(*[each for each in arguments if each != "--bot"])
+    sidecar_arguments = [each for each in arguments if each != "--bot"]
+    await game.start(*sidecar_arguments)
     await game.request({"name": game.name})
     if "--create" in arguments:
         print("ticket:", await game.ask("invite", uses=8), flush=True)
@@ -76,7 +82,7 @@ async def main(*arguments):
             await game.step(random.choice((-1, 1)))
             await asyncio.sleep(0.02)
     while key := await asyncio.to_thread(sys.stdin.readline):
-        await game.step({"a": -1, "d": 1}.get(key.strip(), 0))
+        await game.step(DIRECTIONS.get(key.strip(), 0))
         game.show()
     await game.close()
 
