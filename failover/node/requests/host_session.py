@@ -286,7 +286,9 @@ class HostSession:
             return False
         if (ask.session, ask.answered_below) > oldest:
             self._oldest_awaited[sender] = ask.session, ask.answered_below
-            refused = self._refused.pop(sender, {}) if ask.session == oldest[0] else {}
+            refused = self._refused.pop(sender, {})
+            if ask.session != oldest[0]:
+                refused = {}  # the member has restarted, and numbers its requests from 1 again
             if unconfirmed := {number: why for number, why in refused.items() if number >= ask.answered_below}:
                 self._refused[sender] = unconfirmed
         return True

@@ -225,3 +225,34 @@ async def test_members_with_diverged_states_emit_state_diverged(world):
     await until(lambda: players[0].events(failover.StateDiverged))
     assert odd.events(failover.StateDiverged)[0].member == players[0].member.id
     assert not players[1].events(failover.StateDiverged)
+
+
+@pytest.mark.virtual_time
+async def test_a_refusal_does_not_hit_the_request_with_the_same_number_after_a_restart(nursery, tmp_path):
+    async def serve(host):
+        async for request in host.requests():
+            if request.body == b"bad":
+                request.refuse("no")
+            else:
+                await request.propose()
+
+    world = World(nursery, Air())
+    ada = await world.open(create=True, serve=serve)
+    ben = await world.open(ticket=await ada.member.invite(), storage=tmp_path / "ben.db", serve=serve)
+    await trio.sleep(2)
+    for _ in range(3):  # several numbers, because the library sends requests of its own
+        nursery.start_soon(_expect_refusal, ben.member)
+    await trio.sleep(1)
+    await ben.close()
+    ben = await world.open(storage=tmp_path / "ben.db", serve=serve, at=ben.address)
+    async with trio.open_nursery() as requests:
+        for _ in range(10):
+            requests.start_soon(ben.member.request, b"good")
+    await until(lambda: ada.member.state == (b"good",) * 10)
+    await ben.close()
+    await ada.close()
+
+
+async def _expect_refusal(member):
+    with pytest.raises(failover.Refused):
+        await member.request(b"bad")
