@@ -12,7 +12,7 @@ import typing
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import Any
 
 ATOMS = (type(None), bool, int, float, bytes)
@@ -35,7 +35,7 @@ def bulk_converter(annotation: Any, *, is_loading: bool, is_trusted: bool) -> Bu
     def dump(values: Sequence[Any]) -> list[Any] | None:
         if not _all_are(annotation, values):
             return None
-        records = list(map(dict.copy, map(vars, values)))
+        records: list[Any] = list(map(dict.copy, map(attrgetter("__dict__"), values)))
         if not set(map(tuple, records)) <= {tuple(fields)}:
             return None
         is_valid = all(_all_are(kind, list(map(itemgetter(name), records))) for name, kind in fields.items())

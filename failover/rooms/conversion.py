@@ -14,7 +14,7 @@ import enum
 import sys
 import types
 import typing
-from collections import abc
+from collections import Counter, abc, defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import Any, NewType
@@ -131,13 +131,22 @@ class _Compiler:
             return self._set(origin, arguments[0] if arguments else Any)
         if origin in (dict, abc.Mapping):
             return self._dict(*(arguments or (Any, Any)))
+        if origin is Counter:
+            return self._wrapped(Counter, self._dict(arguments[0] if arguments else Any, int), dict)
+        if origin is defaultdict and arguments:
+            factory = typing.get_origin(arguments[1]) or arguments[1]
+            return self._wrapped(defaultdict, self._dict(*arguments), dict, factory)
+        if origin is deque:
+            return self._wrapped(deque, self._list(arguments[0] if arguments else Any), list)
+        if isinstance(annotation, type) and issubclass(annotation, tuple) and hasattr(annotation, "_fields"):
+            return self._named_tuple(annotation)
         if isinstance(annotation, type) and issubclass(annotation, enum.Enum):
             return self._choice(tuple(annotation))
         if isinstance(annotation, type) and dataclasses.is_dataclass(annotation):
             return self._dataclasses.get(annotation) or self._dataclass(annotation)
         raise Mismatch(
             f"has the type {getattr(annotation, '__name__', annotation)}, which cannot be stored; use a "
-            "dataclass, an enum, list, tuple, set, dict, str, bytes, int, float, bool or None"
+            "dataclass, an enum, a built-in container, str, bytes, int, float, bool or None"
         )
 
     def _choice(self, choices: tuple[Any, ...]) -> Convert:
@@ -216,6 +225,27 @@ class _Compiler:
             return tuple(_convert_items(lambda pair, depth: pair[0](pair[1], depth), pairs, depth))
 
         return convert
+
+    def _named_tuple(self, kind: Any) -> Convert:
+        hints = type_hints(kind)
+        convert = self._tuple(tuple(hints.get(name, Any) for name in kind._fields))
+        if self._is_loading:
+            return lambda data, depth: kind(*convert(data, depth))
+        return lambda value, depth: convert(tuple(value) if type(value) is kind else value, depth)
+
+    def _wrapped(self, kind: Any, convert: Convert, plain_kind: type, *arguments: object) -> Convert:
+        """Compile a container from `collections`, which is stored as a dict or list."""
+
+        def dump(value: Any, depth: int) -> Any:
+            if type(value) is not kind:
+                raise _wrong(f"a {kind.__name__}", value)
+            if getattr(value, "maxlen", None) is not None:
+                raise Mismatch("is a deque with a maxlen, which cannot be stored")
+            if arguments and value.default_factory is not arguments[0]:
+                raise Mismatch("must use the type of its values as its default, as in defaultdict(list)")
+            return convert(plain_kind(value), depth)
+
+        return (lambda data, depth: kind(*arguments, convert(data, depth))) if self._is_loading else dump
 
     def _set(self, kind: type, annotation: Any) -> Convert:
         convert_list = self._list(annotation)
@@ -322,7 +352,7 @@ class _Compiler:
             return cbor2.CBORTag(_TUPLE_TAG, tuple(_convert_items(convert, value, depth)))
         elif kind is set:
             return cbor2.CBORTag(_SET_TAG, tuple(sorted(_convert_items(convert, value, depth), key=encode)))
-        if dataclasses.is_dataclass(value) or isinstance(value, enum.Enum):
+        if dataclasses.is_dataclass(value) or isinstance(value, enum.Enum | tuple | dict | deque):
             raise Mismatch(f"is a {kind.__name__}, which can be stored only where an annotation names that type")
         raise Mismatch(f"is a {kind.__name__}, which cannot be stored")
 

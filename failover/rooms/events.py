@@ -75,7 +75,7 @@ class Paused:
     """
 
     missing: tuple[str, ...]
-    """The names of the players that the room is waiting for."""
+    """The names of the players that the room is waiting for. The event is repeated if they change."""
 
     def __str__(self) -> str:
         return f"The game is paused: waiting for {', '.join(self.missing) or 'the other players'} to reconnect."
@@ -94,7 +94,10 @@ class OutOfSync:
     """The computers disagree about the state, because the rules gave different results on them; see `Game`."""
 
     def __str__(self) -> str:
-        return "The players' games differ, because of a bug: the rules must use only ctx.random and ctx.time."
+        return (
+            "The players' games differ. Either the rules were changed without increasing their version, or "
+            "they use randomness or time that does not come from ctx."
+        )
 
 
 @dataclass(frozen=True)
@@ -132,7 +135,7 @@ def changes(before: RoomState, after: RoomState, me: bytes) -> Iterator[RoomEven
         if player.id not in new:
             yield _player_changed("left", player)
     for player in new.values():
-        if player.id not in old:
+        if player.id not in old and before.revision:  # the first state is not news
             yield _player_changed("joined", player)
         if player.is_connected != (player.id not in old or old[player.id].is_connected):
             yield _player_changed("reconnected" if player.is_connected else "disconnected", player)

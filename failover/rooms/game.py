@@ -166,8 +166,9 @@ def timer(method: _Method) -> _Method:
 class Game(Generic[State]):
     """The base class for a game's rules. Subclass `Game[YourState]`, and define `id`, `setup` and the moves.
 
-    The state is a dataclass, a dict or a list. It can contain dataclasses, enums, lists, tuples, sets, dicts,
-    str, bytes, int, float, bool and None. It is checked against its annotations after every change.
+    The state is a dataclass, a dict or a list. It can contain dataclasses, named tuples, enums, lists, tuples,
+    sets, dicts, `Counter`, `defaultdict`, `deque`, str, bytes, int, float, bool, None and unions of these. It is
+    checked against its annotations after every change.
 
     Every computer in the room runs `setup`, the moves, the timers and the `on_...` hooks, and must get the same
     result. These methods must therefore use `ctx.random` and `ctx.time` instead of the `random` and `time`

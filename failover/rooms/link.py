@@ -55,6 +55,7 @@ class Link:
         """The latest state and the local time of its arrival, or None until this member has caught up."""
         self.events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
         self.paused: Paused | None = None
+        self._missing: tuple[str, ...] = ()
         self.code = self.ticket = ""
         self.is_closed = False
         self.changed = Signal()
@@ -193,9 +194,11 @@ class Link:
         is_out_of_sync = False
         async for event in member.events():
             match event:
-                case failover.QuorumLost() if self.paused != Paused(event.missing):
-                    self.paused = Paused(event.missing)
-                    self.notify(self.paused)
+                case failover.QuorumLost():
+                    self._missing = event.missing
+                    self._pause(member)
+                case failover.MemberConnected() | failover.MemberDisconnected() if self.paused:
+                    self._pause(member)
                 case failover.QuorumRegained():
                     self._resume()
                 case failover.HostChanged():
@@ -208,6 +211,14 @@ class Link:
                 case failover.Stopped():
                     return event.error
         return None
+
+    def _pause(self, member: Member[RoomView]) -> None:
+        """Emit `Paused` with the voters that were missing, except those that have been heard from since."""
+        present = {each.name for each in member.status().members if each.is_connected}
+        paused = Paused(tuple(name for name in self._missing if name not in present) or self._missing)
+        if paused != self.paused:
+            self.paused = paused
+            self.notify(paused)
 
     def _resume(self) -> None:
         if self.paused:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Any, Concatenate, Generic
+from typing import Any, Concatenate, Generic, cast
 
 from failover import Context, Epoch, Generation, LogIndex, MemberId, Term, UsageError
 from failover.rooms.context import RESULT
@@ -31,9 +31,10 @@ class LocalRoom(Generic[State]):
     def __init__(self, game: type[Game[State]], players: Sequence[str], seed: int = 0) -> None:
         self._schema = schema_of(game)
         if not game.min_players <= len(players) <= game.max_players:
-            raise UsageError(
-                f"the game needs {game.min_players} to {game.max_players} players, got {len(players)}"
-            )
+            counts = " to ".join(map(str, sorted({game.min_players, game.max_players})))
+            raise UsageError(f"the game needs {counts} players, got {len(players)}")
+        self._edited: State | None = None
+        """The object that `state` last returned, whose changes are stored before the next call."""
         self._bugs: list[Exception] = []
         self._machine, self._copy = (
             RoomMachine(self._schema, lambda _, bug: self._bugs.append(bug)) for _ in "ab"
@@ -43,13 +44,14 @@ class LocalRoom(Generic[State]):
         self._members: dict[bytes, tuple[str, bool]] = {}
         for name in players:
             self.join(name)
-        self.start()
+        self.rematch()
 
     @property
     def state(self) -> State:
-        """A copy of the whole state."""
-        state: State = self._schema.state.copy(self._machine.room.game)
-        return state
+        """The whole state. To set up a situation, change it before the next call: `room.state.turn = 2`."""
+        if self._edited is None:
+            self._edited = self._schema.state.copy(self._machine.room.game)
+        return cast(State, self._edited)
 
     @property
     def phase(self) -> str:
@@ -68,6 +70,7 @@ class LocalRoom(Generic[State]):
 
     def view(self, seat: int | None) -> Any:
         """Return what the player in `seat` sees, or what a spectator sees if `seat` is None."""
+        self._store_edits()
         return Frame(self._schema, self._machine.room, None if seat is None else self.players[seat]).view
 
     def send(
@@ -96,8 +99,8 @@ class LocalRoom(Generic[State]):
         self._time = end
         self._apply(["tick"])
 
-    def start(self) -> None:
-        """Start a rematch."""
+    def rematch(self) -> None:
+        """Start the next match, as if every player had called `Room.ready`."""
         self._apply(["start"], next(each.id for each in self._machine.room.people if each.is_owner))
 
     def join(self, name: str) -> None:
@@ -123,7 +126,14 @@ class LocalRoom(Generic[State]):
             self._members[member] = name_and_presence
         self._apply(["members", [(each, *values) for each, values in self._members.items()]])
 
+    def _store_edits(self) -> None:
+        if self._edited is not None:
+            for machine in (self._machine, self._copy):
+                machine.room = replace(machine.room, game=self._schema.state.dump(self._edited))
+
     def _apply(self, command: Sequence[object], sender: bytes | None = None) -> object:
+        self._store_edits()
+        self._edited = None
         self._index += 1
         context = Context(LogIndex(self._index), self._epoch, MemberId(sender) if sender else None, self._time)
         self._bugs.clear()

@@ -140,8 +140,9 @@ class Room(Generic[View]):
     def code(self) -> str:
         """A short code, such as K7QF-3MDA, with which players on the same network can join.
 
-        The code stays valid when the host changes. A kick replaces it, as does its expiry after a day or 64 uses.
-        If this computer cannot offer short codes, the value is the ticket.
+        The code stays valid when the host changes. It is replaced after a kick, a day or 64 uses, and when
+        everyone has closed the room. It is empty while the room is connecting. If this computer cannot offer short
+        codes, the value is the ticket.
         """
         return self._link.code or self._link.ticket
 
@@ -227,6 +228,8 @@ class Room(Generic[View]):
         Any moves that only the missing players received are lost. Only one player should call this: two who do so
         end up in separate games.
         """
+        if not self.is_paused:
+            return self._rejected("continue_alone", "The game is not paused.")
         reply: Reply[None] = Reply(self._refresh)
         self._link.spawn("continue_alone", lambda member: member.continue_alone(accept_loss=True), reply)
         return reply

@@ -103,6 +103,8 @@ class Session:
                 reason = f"The room was closed by an error: {error}"
             elif not self._closing.is_set():
                 reason, has_left = "You were removed from the room.", True
+            elif has_left:
+                reason = "You left the room."
         finally:
             if has_left and self._path is not None:
                 saved.delete(self._path)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import enum
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from decimal import Decimal
+from typing import Any, Literal, NamedTuple
 
 import pytest
 from hypothesis import given
@@ -184,13 +185,43 @@ def test_the_fast_path_rejects_what_the_slow_path_rejects(unit, message):
     assert message in str(raised.value)
 
 
+class Bid(NamedTuple):
+    amount: int
+    face: int
+
+
+@dataclass
+class Containers:
+    bid: Bid | None
+    by_bid: dict[Bid, str]
+    dice: Counter[int]
+    votes: defaultdict[str, list[int]]
+    order: deque[Bid]
+
+
+def test_named_tuples_and_collections_keep_their_types():
+    value = Containers(Bid(1, 2), {Bid(1, 2): "a"}, Counter([6, 6]), defaultdict(list, a=[1]), deque([Bid(3, 4)]))
+    copy = stored(Containers, value)
+    assert repr(copy) == repr(value)
+    assert (copy.dice[1], copy.votes["new"]) == (0, [])
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value", "message"),
+    [(deque[int], deque(maxlen=2), "maxlen"), (defaultdict[str, int], defaultdict(lambda: 5), "as its default")],
+)
+def test_a_collection_that_would_change_in_storage_is_refused(annotation, value, message):
+    with pytest.raises(Mismatch, match=message):
+        Converter(annotation, "state").dump(value)
+
+
 @dataclass
 class Queued:
-    waiting: deque[int]
+    waiting: Decimal
 
 
 def test_an_unsupported_annotation_is_named():
-    with pytest.raises(Mismatch, match=r"state\.waiting has the type deque, which cannot be stored"):
+    with pytest.raises(Mismatch, match=r"state\.waiting has the type Decimal, which cannot be stored"):
         Converter(Queued, "state")
 
 

@@ -217,7 +217,7 @@ async def test_a_crashed_player_gets_the_same_seat_back(party, invitation):
     again = await party.open(Diary, "ada " if invitation == "typed" else "Ada", target)
     assert (again.room.seat, again.room.phase) == (0, "playing")
     await ben.until(lambda room: room.view.lines == ["disconnect Ada", "reconnect Ada"])
-    assert [each.change for each in ben.seen(PlayerChanged) if each.name == "Ada"][1:] == [
+    assert [each.change for each in ben.seen(PlayerChanged) if each.name == "Ada"] == [
         "disconnected",
         "reconnected",
     ]
@@ -365,6 +365,15 @@ async def test_a_resumed_room_names_the_missing_player_and_continues_when_they_r
     assert 15 < ada.room.time_left(Diary.ring, "alarm") <= 20, "the clock stops while the room is saved"
 
 
+async def test_a_pause_names_only_the_players_who_are_gone(party):
+    ada, ben, cyn, dev = await party.match(names=["Ada", "Ben", "Cyn", "Dev"])
+    with pytest.raises(InvalidMove, match="not paused"):
+        await dev.room.continue_alone()
+    party.air.cut.update({ada.transport.address, ben.transport.address})
+    await trio.sleep(8)
+    assert [sorted(each.seen(Paused)[-1].missing) for each in (cyn, dev)] == [["Ada", "Ben"]] * 2
+
+
 async def test_a_player_can_continue_alone_and_the_other_gets_their_seat_back(party):
     ada, ben = await party.match(names=["Ada", "Ben"])
     party.air.cut.add(ben.transport.address)
@@ -449,4 +458,4 @@ async def test_the_event_iterator_ends_when_the_room_is_closed(party, nursery):
     await trio.sleep(1)
     await ben.close()
     await until(lambda: events)
-    assert events[:2] + events[-1:] == [PhaseChanged("over"), StateChanged(), RoomClosed("The room was closed.")]
+    assert events[:2] + events[-1:] == [PhaseChanged("over"), StateChanged(), RoomClosed("You left the room.")]

@@ -30,6 +30,14 @@ def test_a_move_changes_the_state_and_returns_its_value():
     assert room.state.lines == ["Ben: hello"]
 
 
+def test_a_test_can_edit_the_state_to_set_up_a_situation():
+    room = LocalRoom(SecretDiary, NAMES[:2])
+    room.state.secrets[0] = 500
+    assert room.view(0) == 500
+    room.state.lines.append("rigged")
+    assert room.send(1, Diary.write, "hello") == 2
+
+
 def test_an_invalid_move_is_undone():
     room = LocalRoom(Diary, NAMES)
     with pytest.raises(InvalidMove, match="That is not allowed"):
@@ -81,7 +89,7 @@ def test_the_end_of_a_match_stops_timers_and_moves_until_the_rematch():
     assert (room.phase, room.result, room.state.lines) == ("over", {"winner": 2}, [])
     with pytest.raises(InvalidMove, match="The match is over"):
         room.send(0, Diary.write, "late")
-    room.start()
+    room.rematch()
     assert (room.phase, room.result, [each.name for each in room.players]) == ("playing", None, NAMES)
     assert room.state.secrets != secrets
 
@@ -96,7 +104,7 @@ def test_seats_are_stable_during_a_match_and_close_up_for_the_next():
     assert room.state.lines == ["disconnect Ada", "reconnect Ada", "leave Ben"]
     assert [(each.name, each.has_left) for each in room.players] == [("Ada", False), ("Ben", True), ("Cyn", False)]
     room.send(2, Diary.finish)
-    room.start()
+    room.rematch()
     assert [(each.seat, each.name) for each in room.players] == [(0, "Ada"), (1, "Cyn"), (2, "Dev")]
 
 
