@@ -110,7 +110,8 @@ class StateStreamer:
     async def _stream_state(self) -> None:
         while True:
             self._wakeup = trio.Event()
-            messages = [*self._events(), *self._restored(), *self._commands()] or list(self._keys())
+            # The snapshot goes first, because a game has no state to draw until it has been restored.
+            messages = [*self._restored(), *self._events(), *self._commands()] or list(self._keys())
             if messages:
                 await self._game.send(*messages)
             elif self._is_current and not self._is_ready:
@@ -229,7 +230,8 @@ class StateStreamer:
     async def _poll_members(self) -> None:
         """Catch the changes to the member list that cause no event, such as the loss of the host."""
         while True:
-            await self._game.send(*self._changed_members())
+            if self._restores == self._log.restores:
+                await self._game.send(*self._changed_members())
             await trio.sleep(POLL_INTERVAL_S)
 
     def _changed_members(self) -> Iterator[Object]:

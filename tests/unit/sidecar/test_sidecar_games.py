@@ -50,6 +50,16 @@ async def test_a_game_receives_alternating_presence_events_that_agree_with_the_m
     ]
 
 
+async def test_a_game_has_its_state_before_it_receives_the_member_list(world, nursery):
+    """Games draw when `members` arrives, and create their state in `restore`."""
+    sides = await sidecars(world, nursery, 2)
+    await trio.sleep(1)
+    game = await sides[1].play()
+    await until(lambda: game.all("members"))
+    types = [each["type"] for each in game.heard]
+    assert types.index("restore") < types.index("members")
+
+
 async def test_a_reconnecting_game_gets_its_snapshot_and_the_commands_after_it(world, nursery, monkeypatch):
     monkeypatch.setattr(state_streamer, "SNAPSHOT_AFTER", 3)
     beside, other = await sidecars(world, nursery, 2)
