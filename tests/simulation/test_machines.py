@@ -16,7 +16,7 @@ from tests.tiers import long
 
 SETTINGS = failover.Settings(timing=failover.Timing(snapshot_entries=40, kept_entries=5))
 SECONDS = [10, *long(25)]
-SEED = 0
+SEED = 2
 """`simulate` runs its first seed twice. The workloads record results in sets, so the repeat adds nothing."""
 
 

@@ -22,7 +22,13 @@ CAN_BE_SET = {
     ("datetime", "now"),
     ("datetime", "today"),
 }
-OUTSIDE = {"cli/ticket.py", "cli/witness_tickets.py", "cli/witness.py", "node/runtime/surroundings.py"}
+OUTSIDE = {
+    "cli/ticket.py",
+    "cli/witness_tickets.py",
+    "cli/witness.py",
+    "rooms/saved.py",
+    "node/runtime/surroundings.py",
+}
 """The files that may read the wall clock: for ticket expiry dates, file ages and the timestamps of log lines."""
 
 

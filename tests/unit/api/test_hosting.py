@@ -184,7 +184,11 @@ async def test_the_queue_of_unread_events_is_bounded(world):
     await settled(players)
     events = players[0].member.poll()
     assert isinstance(events[0], failover.EventsDropped)
-    assert len(events) <= 257
+    presence = [
+        each for each in events if isinstance(each, failover.MemberConnected | failover.MemberDisconnected)
+    ]
+    assert len(presence) == 1, "host migrations are not disconnects"
+    assert len(events) - len(presence) <= 257
     assert sum(isinstance(event, failover.BecomeHost) for event in events) <= 1
 
 

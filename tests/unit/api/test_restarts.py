@@ -139,6 +139,7 @@ async def test_a_long_absent_member_catches_up_from_a_snapshot(game):
             await game.players[1].member.request(b"later %d" % number)
     await until(lambda: game.storages[0].load().entries[0].index > missing + 1)
     await game.resume(2)
+    own = game.players[2].machine.restored  # 1 if the member had stored a snapshot before it closed
     await settled(game.players)
-    assert game.players[2].machine.restored == 1, "the member must catch up from a snapshot"
+    assert game.players[2].machine.restored == own + 1, "the member must catch up from a snapshot"
     assert game.players[2].machine.commands == game.players[0].machine.commands
