@@ -128,15 +128,20 @@ def short_id(member: MemberId) -> bytes:
     return member[:SHORT_ID_SIZE]
 
 
+RELAY_SERVER = MemberId(bytes(32))
+"""Stands for the relay server (`failover relay`) in a `RelayedAddress`. It is not a valid public key."""
+
+
 class RelayedAddress(NamedTuple):
-    """A route to or from a member through another member that acts as a relay."""
+    """A route to or from a member through a relay, which is another member or the relay server."""
 
     relay: MemberId
+    """The forwarding member's ID, or `RELAY_SERVER`."""
     member: bytes
     """The abbreviated ID (see `short_id`) of the member that is reached through the relay."""
 
     def __str__(self) -> str:
-        return f"through {self.relay.hex()[:8]}"
+        return "through the relay server" if self.relay == RELAY_SERVER else f"through {self.relay.hex()[:8]}"
 
 
 AnyAddress = Address | RelayedAddress

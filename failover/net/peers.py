@@ -224,10 +224,14 @@ class Peers:
         """
         return self._context.generation
 
+    def path_to(self, member: MemberId) -> AnyAddress | None:
+        """Return the active path to a member, direct or relayed, or None if there is none."""
+        peer = self._members.get(member)
+        return peer.paths.active if peer is not None else None
+
     def address_of(self, member: MemberId) -> Address | None:
         """Return a member's current address, or None if there is no path or the path is relayed."""
-        peer = self._members.get(member)
-        active = peer.paths.active if peer is not None else None
+        active = self.path_to(member)
         return active if isinstance(active, Address) else None
 
     @property
