@@ -101,6 +101,14 @@ class Settings:
 
     The member then also announces its own address, in a form that only members of its cluster can recognize.
     """
+    port_mapping: bool = False
+    """Whether to ask the router to forward this member's UDP port, with UPnP, NAT-PMP or PCP.
+
+    If the router agrees, its public address comes first in this member's tickets, so players on other networks can
+    join without a relay. If not, the member logs a warning and works as usual. An invitation that is created right
+    after opening waits up to four seconds for the router. The mapping is removed when the member closes, and
+    expires within ten minutes of a crash. Members may use different values.
+    """
     exit_notice: bool = True
     """Whether a watchdog process notifies the other members when this process dies.
 
@@ -129,7 +137,7 @@ class Settings:
             raise BadSettings(f"disconnect_after_s must be from 1 to 86400 seconds, got {self.disconnect_after_s}")
         if self.digest_every < 1:
             raise BadSettings(f"digest_every must be at least 1, got {self.digest_every}")
-        for name in ("rejoins", "lan_discovery", "exit_notice"):
+        for name in ("rejoins", "lan_discovery", "port_mapping", "exit_notice"):
             if not isinstance(getattr(self, name), bool):
                 raise BadSettings(f"{name} must be true or false, got {getattr(self, name)!r}")
         if self.reads not in READS:

@@ -45,6 +45,7 @@ class Invites:
             raise UsageError(f"uses must be an integer from 1 to {USES_MAX}, got {uses!r}")
         if expires_s and not (isinstance(expires_s, SupportsFloat) and 0 < expires_s <= LIFETIME_MAX_S):
             raise UsageError(f"expires_s must be a positive number of seconds, or 0 for never, got {expires_s!r}")
+        await self._own_address.wait_for_port_mapping()
         entropy = self._context.surroundings.entropy
         lifetime_s = max(1, math.ceil(expires_s)) if expires_s else 0
         asked = OpenInviteFor(entropy(INVITE_ID_SIZE), entropy(INVITE_SECRET_SIZE), uses, lifetime_s)

@@ -3,13 +3,17 @@
 Connected peers do not need the published addresses. They learn a new address from the datagrams that arrive from
 it (`net.peer.paths`). The published addresses are needed by joiners, by members that were offline when the address
 changed, and by all members after the whole cluster restarts.
+
+With `Settings.port_mapping`, the addresses include the public address that the router forwards to this member.
 """
 
 from __future__ import annotations
 
+import logging
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 import trio
 
@@ -22,6 +26,11 @@ from failover.node.requests.client import RequestClient
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import MemberInfo, UpdateAddresses
+
+if TYPE_CHECKING:
+    from failover.net.port_mapping.mapper import PortMapper
+
+log = logging.getLogger("failover")
 
 POLL_INTERVAL_S = 5.0
 RETRY_DELAY_S = 1.0
@@ -40,6 +49,8 @@ PUBLIC_ADDRESS_STABLE_S = 10.0
 """This member's public address, as its peers observe it, is published only after it has been stable for this many
 seconds, because some NATs change the address frequently.
 """
+PORT_MAPPING_WAIT_S = 4.0
+"""How long a new ticket waits for the first attempt to map the port, in seconds."""
 
 
 @ki_protected
@@ -58,6 +69,8 @@ class OwnAddress:
         self._public_address: Address | None = None
         self._observed_public_address: tuple[Address | None, float] = (None, 0.0)
         self._announcements = TokenBucket(UPDATES_PER_S, UPDATES_BURST, clock())
+        self._mapping_changed = trio.Event()
+        self._mapper = _create_mapper(context, transport, self._on_mapping_change)
 
     @property
     def local(self) -> tuple[Address, ...]:
@@ -65,28 +78,51 @@ class OwnAddress:
         return self._local
 
     def info(self) -> MemberInfo:
-        """Return this member's info with its configured, local and public addresses."""
-        local = list(map(str, self._local))
+        """Return this member's info with its mapped, configured, local and public addresses."""
+        mapped, local = list(map(str, self._mapped)), list(map(str, self._local))
         outside = [str(self._public_address)] if self._public_address is not None else []
         # A ticket has room for only the first few addresses. Put the public address before all but one of the LAN
         # addresses, so that both kinds fit.
-        addresses = dict.fromkeys((*self._startup.given, *local[:1], *outside, *local[1:]))
+        addresses = dict.fromkeys((*mapped, *self._startup.given, *local[:1], *outside, *local[1:]))
         return replace(self._startup.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
 
-    async def keep_published(self) -> NoReturn:
+    @property
+    def _mapped(self) -> tuple[Address, ...]:
+        """The public address that the router forwards to this member, if there is one."""
+        return (self._mapper.address,) if self._mapper and self._mapper.address else ()
+
+    async def wait_for_port_mapping(self) -> None:
+        """Wait briefly for the first attempt to map the port, so that the first ticket has the mapped address."""
+        if self._mapper is not None:
+            with trio.move_on_after(PORT_MAPPING_WAIT_S):
+                await self._mapper.first_attempt_done.wait()
+
+    async def keep_published(self) -> None:
+        """Keep this member's addresses published and its port mapped, until cancelled."""
+        async with trio.open_nursery() as nursery:
+            if self._mapper is not None:
+                nursery.start_soon(self._run_mapper, self._mapper)
+            await self._publish_changes()
+
+    async def _run_mapper(self, mapper: PortMapper) -> NoReturn:
+        """Run the mapper as a task that is protected from KeyboardInterrupt, like all methods of this class."""
+        await mapper.run()
+
+    async def _publish_changes(self) -> NoReturn:
         """Poll this member's addresses, and publish them whenever they differ from the replicated member list."""
         while True:
             cluster_info = self._context.replica.cluster_info
             if cluster_info is None or self._context.me not in cluster_info.members:
                 await self._context.lifecycle.changed.park()
                 continue
-            info = self.info()
+            info, self._mapping_changed = self.info(), trio.Event()
             if cluster_info.members[self._context.me] != info and self._announcements.take(self._clock()):
                 with suppress(FailoverError), trio.move_on_after(ANNOUNCE_S):
                     await self._requests.act(UpdateAddresses(info))
                 await trio.sleep(RETRY_DELAY_S)
             else:
-                await trio.sleep(POLL_INTERVAL_S)
+                with trio.move_on_after(POLL_INTERVAL_S):
+                    await self._mapping_changed.wait()
             await self.refresh()
 
     async def refresh(self) -> None:
@@ -94,12 +130,34 @@ class OwnAddress:
         now, local = self._clock(), await _own_addresses(self._transport)
         if local != self._local:
             self._local = local
-            self._context.loop.with_peers(lambda peers, now: peers.set_addresses(local, now))
+            self._advertise()
+            if self._mapper is not None:
+                self._mapper.on_network_change()
         outside = self._context.loop.with_peers(lambda peers, _: peers.public_address())
         if outside != self._observed_public_address[0]:
             self._observed_public_address = (outside, now)
         elif now - self._observed_public_address[1] >= PUBLIC_ADDRESS_STABLE_S:
             self._public_address = outside
+
+    def _on_mapping_change(self) -> None:
+        self._advertise()
+        self._mapping_changed.set()
+
+    def _advertise(self) -> None:
+        addresses = (*self._mapped, *self._local)
+        self._context.loop.with_peers(lambda peers, now: peers.set_addresses(addresses, now))
+
+
+def _create_mapper(context: NodeContext, transport: Transport, on_change: Callable[[], None]) -> PortMapper | None:
+    """Return a port mapper if the settings ask for one and the transport has a port to map."""
+    if not context.settings.port_mapping:
+        return None
+    if not isinstance(transport, UdpTransport):
+        log.warning("the port_mapping setting has no effect, because this member uses a custom transport")
+        return None
+    from failover.net.port_mapping.mapper import PortMapper  # noqa: PLC0415
+
+    return PortMapper(transport.address, on_change, context.loop.clock, context.surroundings.entropy)
 
 
 async def _own_addresses(transport: Transport) -> tuple[Address, ...]:

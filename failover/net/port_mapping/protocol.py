@@ -1,0 +1,73 @@
+"""The interface, result and errors that the port mapping protocols share."""
+
+from __future__ import annotations
+
+from ipaddress import IPv4Address
+from typing import NamedTuple, Protocol
+
+from failover.net.addresses import Address
+
+
+class MappingFailed(Exception):
+    """The port was not mapped. The message is one line that gives the cause and, if there is one, the remedy."""
+
+
+class NoResponse(MappingFailed):
+    """The router could not be reached, or sent no valid reply in time."""
+
+
+class NotSupported(NoResponse):
+    """The router ignored a UDP request, as it does if the protocol is missing or disabled."""
+
+
+class NotBehindNat(MappingFailed):
+    """This computer has a public address, so it needs no mapping."""
+
+
+class NoPublicAddress(MappingFailed):
+    """The router has no public address, so a mapping would not be reachable from the internet.
+
+    Args:
+        external_ip: The router's private or carrier-grade external address. It is None if the router reports no
+            address, which some routers do instead of reporting a private one.
+    """
+
+    def __init__(self, external_ip: str | None) -> None:
+        cause = (
+            f"the router's external address {external_ip} is not public, so it is behind another NAT (double NAT)"
+            if external_ip is not None
+            else "the router reports no public address, so it is offline or behind another NAT (double NAT)"
+        )
+        super().__init__(f"{cause}; use a relay to play over the internet")
+        self.external_ip = external_ip
+
+
+class Mapping(NamedTuple):
+    """A port mapping that the router has granted."""
+
+    address: Address
+    """The public address that the router forwards to the local port."""
+    lease_s: int
+    protocol: str
+
+
+class MappingClient(Protocol):
+    """Maps one local UDP port on one router. `discover` and `map` raise `MappingFailed`."""
+
+    async def discover(self) -> None:
+        """Check that the router supports this protocol, without changing anything on the router."""
+
+    async def map(self, lease_s: int) -> Mapping:
+        """Create or renew the mapping. A renewal asks for the same external port again."""
+
+    async def unmap(self) -> None:
+        """Remove the mapping if one may exist, which includes the case that `map` was cancelled."""
+
+
+def require_public(ip: IPv4Address) -> str:
+    """Return a router's external address as a string, or raise `NoPublicAddress`."""
+    if ip.is_unspecified:
+        raise NoPublicAddress(None)
+    if not ip.is_global or ip.is_multicast:  # `is_global` also excludes the carrier-grade range, 100.64.0.0/10
+        raise NoPublicAddress(str(ip))
+    return str(ip)
