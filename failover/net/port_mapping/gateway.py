@@ -63,8 +63,8 @@ class Gateway:
         except OSError as error:
             raise self._unreachable(error) from None
         raise NotSupported(
-            f"the router at {self.ip} does not respond to UPnP, NAT-PMP or PCP; enable UPnP in its settings, "
-            "or use a relay"
+            f"the router at {self.ip} does not respond to UPnP, NAT-PMP or PCP",
+            "enable UPnP in the router's settings",
         )
 
     async def _receive(self, udp: trio.socket.SocketType, parse: Callable[[bytes], _T]) -> _T:
@@ -97,7 +97,7 @@ class Gateway:
                     return await _read_response_untrusted(connection, stream)
         except (OSError, trio.BrokenResourceError) as error:
             raise self._unreachable(error) from None
-        raise NoResponse(f"the router at {self.ip} did not complete a UPnP request in time; try restarting it")
+        raise NoResponse(f"the router at {self.ip} did not complete a UPnP request in time", "restart the router")
 
     async def open_udp(self) -> trio.socket.SocketType:
         """Open a UDP socket on the gateway's network. Its multicast datagrams stay on that network."""
@@ -118,7 +118,7 @@ class Gateway:
     def _unreachable(self, error: Exception) -> NoResponse:
         reason = getattr(error.__cause__ or error, "strerror", None) or "connection failed"
         return NoResponse(
-            f"cannot reach the router at {self.ip} ({reason}); check that this program may use the local network"
+            f"cannot reach the router at {self.ip} ({reason})", "allow this program to use the local network"
         )
 
 
@@ -164,7 +164,7 @@ def _find_gateway() -> Gateway:
         if (ip := _gateway_ip()) is not None:
             probe.connect((ip, 9))  # this only selects the local address
             return Gateway(ip, probe.getsockname()[0])
-    raise MappingFailed("this computer has no IPv4 router; check the network connection, and turn off any VPN")
+    raise MappingFailed("this computer has no IPv4 router", "check the network connection and turn off any VPN")
 
 
 def _gateway_ip() -> str | None:

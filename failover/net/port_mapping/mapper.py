@@ -97,20 +97,26 @@ class RouterSession:
                 nursery.start_soon(attempt, client, position * HEAD_START_S)
         return mappings[0] if mappings else max(failures, key=_specificity)
 
-    async def unmap(self) -> None:
-        """Remove the mapping. This takes at most `UNMAP_S`, and runs even if the calling task is cancelled."""
+    async def unmap(self) -> bool:
+        """Remove any mapping, and return False if one may remain until its lease expires.
+
+        This takes at most `UNMAP_S`, and runs even if the calling task is cancelled.
+        """
+        remaining = set(self._clients)
+
+        @trio.lowlevel.enable_ki_protection
+        async def remove(client: MappingClient) -> None:
+            try:
+                await client.unmap()
+                remaining.remove(client)
+            except MappingFailed as error:
+                log.debug("cannot remove the port mapping, which will expire instead: %s", error.cause)
+
         with trio.CancelScope(shield=True, relative_deadline=UNMAP_S):
             async with trio.open_nursery() as nursery:
                 for client in self._clients:
-                    nursery.start_soon(_unmap, client)
-
-
-@trio.lowlevel.enable_ki_protection
-async def _unmap(client: MappingClient) -> None:
-    try:
-        await client.unmap()
-    except MappingFailed as error:
-        log.debug("cannot remove the port mapping, which will expire instead: %s", error)
+                    nursery.start_soon(remove, client)
+        return not remaining
 
 
 def _specificity(failure: MappingFailed) -> int:
@@ -182,7 +188,7 @@ class PortMapper:
                 return min(delay_s, RENEW_S, self._expires_at - self._clock())
             self._set_address(None)
             if isinstance(error, NotBehindNat):
-                self._log_once(logging.INFO, f"port mapping is not needed: {error}")
+                self._log_once(logging.INFO, f"port mapping is not needed: {error.cause}")
             else:
                 self._log_once(logging.WARNING, f"port mapping failed: {error}")
             return delay_s
@@ -202,8 +208,8 @@ class PortMapper:
         if self._session is None:
             if self._bound.ip != gateway.local_ip and not ip_of(self._bound).is_unspecified:
                 raise MappingFailed(
-                    f"this member is bound to {self._bound.ip}, but the router can reach only {gateway.local_ip}; "
-                    "bind to all interfaces"
+                    f"this member is bound to {self._bound.ip}, but the router can reach only {gateway.local_ip}",
+                    "bind to all interfaces",
                 )
             self._session = RouterSession(gateway, self._bound.port, self._entropy)
         return self._session

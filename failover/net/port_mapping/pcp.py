@@ -14,7 +14,13 @@ from typing import NamedTuple
 from failover.errors import MalformedBytes
 from failover.net.addresses import Address
 from failover.net.port_mapping.gateway import Gateway
-from failover.net.port_mapping.protocol import Mapping, MappingFailed, NoPublicAddress, require_public
+from failover.net.port_mapping.protocol import (
+    ALLOW_MAPPING,
+    Mapping,
+    MappingFailed,
+    NoPublicAddress,
+    require_public,
+)
 
 SERVER_PORT = 5351
 NONCE_SIZE = 12
@@ -140,15 +146,12 @@ def _check(reply: Reply, protocol: str, network_failure: int) -> None:
     if reply.result == network_failure:
         raise NoPublicAddress(None)
     if reply.result:
-        raise MappingFailed(
-            f"the router refused the request ({protocol} error {reply.result}); allow port mapping for this "
-            "computer in the router's settings, or use a relay"
-        )
+        raise MappingFailed(f"the router refused the request ({protocol} error {reply.result})", ALLOW_MAPPING)
 
 
 def _granted(reply: Reply, ip: str, protocol: str) -> Mapping:
     if not reply.port or not reply.lease_s:
-        raise MappingFailed(f"the router's {protocol} reply grants no port; use a relay")
+        raise MappingFailed(f"the router's {protocol} reply grants no port")
     return Mapping(Address(ip, reply.port), reply.lease_s, protocol)
 
 

@@ -7,9 +7,20 @@ from typing import NamedTuple, Protocol
 
 from failover.net.addresses import Address
 
+ALLOW_MAPPING = "allow port mapping for this computer in the router's settings"
+
 
 class MappingFailed(Exception):
-    """The port was not mapped. The message is one line that gives the cause and, if there is one, the remedy."""
+    """The port was not mapped.
+
+    Args:
+        cause: What went wrong.
+        remedy: How the player can make the port reachable, or "" if only a relay helps.
+    """
+
+    def __init__(self, cause: str, remedy: str = "") -> None:
+        super().__init__(f"{cause}; {remedy}, or use a relay" if remedy else f"{cause}; use a relay")
+        self.cause, self.remedy = cause, remedy
 
 
 class NoResponse(MappingFailed):
@@ -38,7 +49,7 @@ class NoPublicAddress(MappingFailed):
             if external_ip is not None
             else "the router reports no public address, so it is offline or behind another NAT (double NAT)"
         )
-        super().__init__(f"{cause}; use a relay to play over the internet")
+        super().__init__(cause)
         self.external_ip = external_ip
 
 

@@ -17,7 +17,13 @@ from xml.parsers import expat
 from failover.errors import MalformedBytes
 from failover.net.addresses import LOW_PORT, Address
 from failover.net.port_mapping.gateway import Gateway
-from failover.net.port_mapping.protocol import Mapping, MappingFailed, NoPublicAddress, require_public
+from failover.net.port_mapping.protocol import (
+    ALLOW_MAPPING,
+    Mapping,
+    MappingFailed,
+    NoPublicAddress,
+    require_public,
+)
 
 SSDP_GROUP = Address("239.255.255.250", 1900)
 DEVICE_TYPE = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
@@ -54,13 +60,10 @@ class ActionRefused(MappingFailed):
     """The router responded to an action with a UPnP error code, or an HTTP error status."""
 
     def __init__(self, code: int) -> None:
-        super().__init__(
-            "the router grants only permanent mappings, which would outlive a crash; forward a port manually, or "
-            "use a relay"
-            if code == _ONLY_PERMANENT_LEASES
-            else f"the router refused the request (UPnP error {code}); allow port mapping for this computer in "
-            "the router's settings, or use a relay"
-        )
+        if code == _ONLY_PERMANENT_LEASES:
+            super().__init__("the router grants only permanent mappings", "forward a port manually")
+        else:
+            super().__init__(f"the router refused the request (UPnP error {code})", ALLOW_MAPPING)
         self.code = code
 
 
@@ -188,7 +191,7 @@ class UpnpClient:
 
 
 def _invalid_reply(error: MalformedBytes) -> MappingFailed:
-    return MappingFailed(f"the router sent an invalid UPnP reply ({error}); use a relay")
+    return MappingFailed(f"the router sent an invalid UPnP reply ({error})")
 
 
 def parse_search_response_untrusted(data: bytes, gateway_ip: str) -> Location:
