@@ -11,7 +11,18 @@ from failover.net.crypto import handshake
 from failover.net.diagnostics import keylog, pcap
 from failover.net.lan import short_code_exchange
 from failover.settings import Settings
-from tests.fuzz import channels, datagrams, exchanges, members, outsiders, parsers, planted, snapshots, whole
+from tests.fuzz import (
+    channels,
+    datagrams,
+    exchanges,
+    members,
+    outsiders,
+    parsers,
+    planted,
+    router_replies,
+    snapshots,
+    whole,
+)
 from tests.fuzz.feed import Row
 from tests.fuzz.world import HOME
 from tests.unit.net import make_golden
@@ -81,6 +92,7 @@ TARGETS = {
     "captures": Target(parsers.read_capture, _captures),
     "key_log": Target(parsers.read_key_log, _key_logs, 1_000),
     "decode": Target(parsers.read_for_people, _frames, 1_200),
+    "router_replies": Target(router_replies.run, router_replies.seeds, 1_000),
     "notes": Target(parsers.read_note_text, lambda: [b"f=abc\0g=" + bytes(range(1, 9))], 500),
     "stored": Target(parsers.read_stored, parsers.stored_seeds, 600),
     "exchange": Target(parsers.read_exchange, _exchange, 1_200),

@@ -54,6 +54,14 @@ async def test_other_members_put_the_current_mapped_address_in_their_tickets(wor
     assert (await contacts(ada))[1] == (bob.address,)
 
 
+async def test_the_mapped_address_is_advertised_to_connected_peers(world, router):
+    ada = await world.open(create=True)
+    bob = await world.open(ticket=await ada.member.invite(), settings=SETTINGS)
+    await trio.sleep(2)
+    peer = ada.member._parts.engine.with_peers(lambda peers, _: peers._members[bob.member.id])
+    assert peer.addresses.claimed == (MAPPED, bob.address)
+
+
 async def test_a_slow_router_delays_the_first_ticket_only_briefly(world, router, monkeypatch):
     monkeypatch.setattr(router, "find", trio.sleep_forever)
     ada = await world.open(create=True, settings=SETTINGS)
