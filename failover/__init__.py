@@ -90,6 +90,7 @@ from failover.net.named_transport import NamedTransport
 from failover.net.peer.link_status import LinkStatus
 from failover.net.settings import Faults, FaultSettings, NetSettings
 from failover.net.sockets import Transport, UdpTransport
+from failover.node.discovery.relay_link import RelayStatus
 from failover.node.discovery.shared_codes import Invitation
 from failover.node.discovery.short_codes import listed_games, ticket_by_code
 from failover.node.hosting.host import Host
@@ -201,6 +202,7 @@ __all__ = [
     "QuorumRegained",
     "Refused",
     "Rejoined",
+    "RelayStatus",
     "Request",
     "ServeHung",
     "ServeReturned",

@@ -22,6 +22,7 @@ from failover.net.addresses import Address
 from failover.net.sockets import Transport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap import argument_checks as given
+from failover.node.bootstrap.relay_choice import RelayOptions
 from failover.node.bootstrap.startup import (
     StartOptions,
     bootstrap_group,
@@ -250,13 +251,16 @@ class Member(Generic[View]):
     async def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> str:
         """Return a new short code, such as K7QF-3MDA, with which players on the same LAN can join.
 
+        If this member uses a relay, the code has a third group, as in T9XB-K7QF-3MDA, and players in other homes
+        can join with it too.
+
         Joiners use the code instead of a ticket. A member has at most one open code, so the new code replaces the
         previous one. If this member closes or crashes, another member takes the code over, with its remaining
         uses, lifetime and listing. Every member can read the newest code from `invitation`.
 
         While the code is open, one member responds to unauthenticated queries on the LAN. Any computer there can
         therefore find out that a code is open. Such computers can also try to guess the code, but only once every
-        five seconds.
+        five seconds. Through a relay, the same limit applies to each member.
 
         Args:
             uses: How many members may join with the code, from 1 to 64.
@@ -272,9 +276,10 @@ class Member(Generic[View]):
         """
         title = codes.check(uses, valid_s, listed)
         await codes.preload(self._parts.context.surroundings)
-        ticket = await self.invite(uses=uses, expires_s=valid_s + INVITE_GRACE_S)
-        self._parts.lifecycle.check_open()
-        return self._parts.short_codes.open(Ticket.parse(ticket), uses, valid_s, title)
+        async with self._parts.relay.reserve_slot() as secret:
+            ticket = await self._parts.invites.open(uses, valid_s + INVITE_GRACE_S, secret)
+            self._parts.lifecycle.check_open()
+            return self._parts.short_codes.open(Ticket.parse(ticket), uses, valid_s, title)
 
     @property
     def invitation(self) -> Invitation | None:
@@ -494,6 +499,7 @@ async def open_member(
     bind: str = "::",
     port: int = 0,
     addresses: Sequence[str] = (),
+    relay: str | Sequence[str] | None = None,
     settings: Settings | None = None,
     transport: Transport | None = None,
     group: Group | None = None,
@@ -526,6 +532,10 @@ async def open_member(
             You can pass up to 4 addresses, of which up to 2 can be DNS names. If a name resolves to several IP
             addresses, all are used. Names are resolved repeatedly, so later changes to their DNS records take
             effect.
+        relay: A relay server (`failover relay`) that connects players in different homes, as "HOST", "HOST:PORT"
+            or "KEY@HOST:PORT", or a list of them. Short codes and tickets then work over the internet. A joiner
+            needs this argument only to look up a code; after that, it uses the relay of its cluster. None reads
+            the FAILOVER_RELAY environment variable, and "" forbids any relay, even one that a ticket names.
         settings: Timeouts and limits. All members should use the same settings.
         transport: A custom transport to use instead of UDP. The traffic is still encrypted.
         group: A fixed list of the computers that form the cluster, to use instead of `ticket` and `create`. The
@@ -549,7 +559,7 @@ async def open_member(
             file is left behind.
         StorageCopied: The storage file is a copy or an old backup. If this is detected only after the member has
             opened, the error is reported in the `Stopped` event instead.
-        PortInUse, BadAddress: The socket could not be opened, or one of `addresses` is invalid.
+        PortInUse, BadAddress: The socket could not be opened, or `addresses` or `relay` is invalid.
         MachineFailed: The state machine could not be restored from the storage.
         BadSettings: A file named in `settings.net` cannot be created.
 
@@ -576,6 +586,8 @@ async def open_member(
     """
     own_addresses = given.check(machine, serve, name, port, addresses)
     settings, surroundings = settings or Settings(), surroundings or Surroundings()
+    # The computers of a group have fixed addresses, so a relay that is set for games must not affect them.
+    relays = RelayOptions.parse(relay, transport, surroundings.environ if group is None else {})
     store = open_storage(storage)
     try:
         versions = versions_of(machine, surroundings.level)
@@ -586,7 +598,7 @@ async def open_member(
         socket = transport or await open_transport(bind, port, store, group)
         with wrap_transport(socket, settings.net, surroundings) as opened_transport:
             start = StartOptions(
-                ticket=await read_ticket(ticket, store, bind, surroundings),
+                ticket=await read_ticket(ticket, store, bind, relays, opened_transport.transport, surroundings),
                 create=create or found,
                 name=name,
                 addresses=own_addresses,
@@ -594,6 +606,7 @@ async def open_member(
                 promise_ceiling_s=settings.timing.promise_ceiling_first_s,
                 is_witness=is_witness,
                 application=Application.of(machine),
+                relay=relays,
             )
             line = None
             if group is not None:

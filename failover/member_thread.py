@@ -451,6 +451,7 @@ def start_member(
     bind: str = "::",
     port: int = 0,
     addresses: Sequence[str] = (),
+    relay: str | Sequence[str] | None = None,
     settings: Settings | None = None,
     transport: Transport | None = None,
     group: Group | None = None,

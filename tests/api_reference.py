@@ -102,7 +102,7 @@ PAGES = {
     "status": Page(
         "Status",
         "The result of `Member.status()`: the state of this member, the other members and the links to them.",
-        "Status MemberStatus LinkStatus",
+        "Status MemberStatus LinkStatus RelayStatus",
         are_given=True,
     ),
     "surroundings": Page(

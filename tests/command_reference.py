@@ -14,7 +14,8 @@ INTRODUCTION = (
     "For services: `init`, `run`, `member`, `status`, `get`, `put`, `watch`, `hand-over`, `remove`, `monitor`"
     " ([Run a service](../how-to/run-a-service.md)). For games: `sidecar`"
     " ([Use it from any language](../how-to/use-from-any-language.md)), `witness`"
-    " ([Run a witness](../how-to/witness.md)). For debugging: `inspect`, `ticket`, `decode`"
+    " ([Run a witness](../how-to/witness.md)), `relay` ([Run a relay](../how-to/run-a-relay.md))."
+    " For debugging: `inspect`, `ticket`, `decode`"
     " ([Inspect traffic](../how-to/look-inside.md)). Hexhold has [its own commands](demo-game.md).",
     "The service commands and `sidecar` need the `service` extra: `pip install 'PATH/TO/failover[service]'`.",
 )

@@ -14,8 +14,12 @@ from typing import Any, TypeVar
 
 import click
 
-from failover.service.log_stream import LEVELS
+from failover.net.message_log import TRACE
 
+LEVELS = {"trace": TRACE} | {
+    name.lower(): logging.getLevelNamesMapping()[name]
+    for name in ("DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL")
+}
 FILE_SIZE_MAX = 10_000_000
 FILES = 5
 _F = TypeVar("_F", bound=Callable[..., Any])

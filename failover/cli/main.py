@@ -20,6 +20,7 @@ COMMANDS_BY_MODULE = {
     "cluster_client": ("status", "get", "put", "watch", "hand-over", "remove", "monitor"),
     "sidecar": ("sidecar",),
     "witness": ("witness",),
+    "relay": ("relay",),
     "inspect_storage": ("inspect",),
     "ticket": ("ticket",),
     "decode": ("decode",),
@@ -77,7 +78,7 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, message="failover %(version)s")
 def main() -> None:
-    """Run a replicated service, a game's sidecar or a witness, or inspect the library's files."""
+    """Run a replicated service, a game's sidecar, a witness or a relay, or inspect the library's files."""
     # On Windows, redirected output uses a legacy code page that cannot encode every member name. Replace such
     # characters instead of failing.
     if isinstance(sys.stdout, io.TextIOWrapper):

@@ -40,6 +40,8 @@ def ticket(file: BinaryIO | None) -> None:
     for contact in shown.contacts:
         where = ", ".join(str(address) for address in (*contact.names, *contact.addresses))
         table.add_row("contact", Text(f"{short(contact.member)} at {where}"))
+    if shown.relay is not None:
+        table.add_row("relay", Text(str(shown.relay)))
     Console().print(table)
 
 

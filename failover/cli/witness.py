@@ -21,7 +21,8 @@ from failover.cli.data_folder import data_folder
 from failover.cli.witness_game import Options
 from failover.cli.witness_server import TICKETS, WitnessServer
 from failover.cli.witness_tickets import TEXT_MAX, tickets_in
-from failover.errors import BadSettings
+from failover.errors import BadAddress, BadSettings
+from failover.net.relay.names import RELAY_VARIABLE, parse_list
 from failover.node.runtime.portability import decode_text, read_text, stdin_is_terminal
 from failover.settings import Settings
 
@@ -69,6 +70,14 @@ def _ports(context: click.Context, option: click.Parameter, given: str | None) -
     "repeated.",
 )
 @click.option(
+    "--relay",
+    "relays",
+    multiple=True,
+    envvar=RELAY_VARIABLE,
+    metavar="HOST[:PORT]",
+    help="The relay on which to look up internet codes. Tickets name their own relay. May be repeated.",
+)
+@click.option(
     "--settings",
     "settings_file",
     type=click.File("rb"),
@@ -82,6 +91,7 @@ def witness(
     bind: str,
     ports: Sequence[int],
     addresses: tuple[str, ...],
+    relays: tuple[str, ...],
     settings_file: BinaryIO | None,
 ) -> None:
     """Run a witness, so that a two-player game can continue if one player's computer crashes.
@@ -103,11 +113,16 @@ def witness(
         raise click.UsageError(
             "--address requires --ports, because players need a fixed port to reach this computer"
         )
+    try:
+        parse_list(relays)
+    except BadAddress as error:
+        raise click.BadParameter(str(error), param_hint="--relay") from None
     options = Options(
         name=name,
         bind=bind,
         ports=ports,
         addresses=addresses,
+        relay=relays or None,
         settings=_settings(settings_file),
     )
     folder = folder or _default_folder()

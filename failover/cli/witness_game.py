@@ -46,6 +46,7 @@ class Options:
     """The UDP ports to use, one per game. If empty, any free ports are used."""
     addresses: Sequence[str] = ()
     """Public IP addresses or hostnames to advertise to players, without a port. Each game adds its own port."""
+    relay: Sequence[str] | None = None
     settings: failover.Settings = field(default_factory=failover.Settings)
 
 
@@ -144,6 +145,7 @@ class WitnessedGame:
                 name=options.name,
                 bind=options.bind,
                 addresses=[f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in options.addresses],
+                relay=options.relay,
                 settings=options.settings,
                 transport=transport,
                 # Leave Python's garbage collector at its defaults. Pauses for garbage collection are too short to

@@ -99,9 +99,9 @@ class WitnessServer:
         self._has_served |= succeeded
 
     async def _look_up(self, code: str, done: TicketCallback) -> None:
-        bind = self._options.bind
+        bind = "0.0.0.0" if ":" in self._options.bind else self._options.bind  # noqa: S104  # all interfaces
         try:
-            ticket = await ticket_by_code(code, bind="0.0.0.0" if ":" in bind else bind)  # noqa: S104  # all interfaces
+            ticket = await ticket_by_code(code, bind=bind, relay=self._options.relay)
         except FailoverError as error:
             self._output("", str(error))
             done(False)

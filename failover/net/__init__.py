@@ -5,6 +5,7 @@ Most of this package does no I/O. The exceptions are the modules that manage soc
 peers.py           manages the connections to all other members; the main loop calls this module
 peer/              the connection to one member: handshakes, channels, paths, NAT traversal and relaying
 crypto/            Noise handshakes, cookies, encryption, replay protection and detection of copied storage
+relay/             the relay server and its client, for members behind NATs
 frames.py          the frames inside a decrypted datagram
 datagram.py        the datagram types and sizes
 transfers/         reliable transfer of snapshots and of messages larger than a datagram

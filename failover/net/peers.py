@@ -13,7 +13,7 @@ from types import MappingProxyType
 from failover.encoding.codec import Codec
 from failover.ids import ClusterId, Generation, MemberId
 from failover.net import message_log
-from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
+from failover.net.addresses import ADDRESSES_MAX, RELAY_SERVER, Address, AnyAddress, RelayedAddress, short_id
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, SealedIncarnation, seal_incarnation
 from failover.net.datagram import (
@@ -34,6 +34,9 @@ from failover.net.peer.peer import Peer
 from failover.net.peer.responder import HandshakeResponder
 from failover.net.peer.timings import NetTimings
 from failover.net.peer.unreliable_rate import UnreliableRate
+from failover.net.relay import protocol as relay_protocol
+from failover.net.relay.client import RelayClient
+from failover.net.relay.names import RelayName
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.net.transfers.protocol import SNAPSHOT_SIZE_MAX, MemorySink, OpenSink, SnapshotSource
 
@@ -82,6 +85,7 @@ class Peers:
         open_sink: OpenSink = _memory_sink,
         log_key: Callable[[int, bytes], None] | None = None,
         met: Mapping[MemberId, SealedIncarnation] = MappingProxyType({}),
+        relay: RelayName | None = None,
     ) -> None:
         newest = (secrets,) if isinstance(secrets, Secrets) else tuple(secrets[:SECRETS_MAX])
         assert newest and 0 <= previous_incarnation < incarnation < 2**64
@@ -116,6 +120,12 @@ class Peers:
         """This member's ID, which is its public key."""
         self.counters = self._context.counters
         """How many datagrams and messages were dropped, by reason."""
+        self.relay_server: RelayClient | None = None
+        """This member's registration with the relay server, or None if it uses no relay server."""
+        if relay is not None:
+            self.relay_server = RelayClient(relay, private_key, transmit, entropy, self.counters)
+            self.relay_server.on_registered = self._on_registered
+            self._context.relayer.use_server(self.relay_server)
 
         # The main loop reads these lists and clears them in place. It must not replace them.
         self.inbox = self._context.inbox
@@ -160,7 +170,7 @@ class Peers:
                     if peer.deadline < deadline:  # noqa: PLR1730 (`min` takes three times as long)
                         deadline = peer.deadline
             self._context.deadline = deadline
-        return deadline
+        return deadline if self.relay_server is None else min(deadline, self.relay_server.deadline)
 
     @property
     def copy_detector(self) -> CopyDetector:
@@ -201,7 +211,7 @@ class Peers:
             else:
                 peer.addresses.known = addresses
                 peer.set_role(roles[member])
-        for member in [member for member in self._context.observed if member not in self._members]:
+        for member in self._context.observed.keys() - self._members.keys() - {RELAY_SERVER}:
             del self._context.observed[member]
         self._context.relayer.set_members(p for p in self._members.values() if p.role is PeerRole.MEMBER)
 
@@ -275,6 +285,27 @@ class Peers:
         for peer in self._members.values():
             peer.advertise_addresses(now)
 
+    # The relay server.
+
+    @property
+    def has_relay_server(self) -> bool:
+        """Whether this member is currently registered with a relay server."""
+        return self.relay_server is not None and self.relay_server.is_registered
+
+    def is_absent_from_relay(self, member: MemberId, now: float) -> bool:
+        """Return whether the relay server has recently reported that a member is not registered."""
+        return self._context.relayer.was_refused(RelayedAddress(RELAY_SERVER, short_id(member)), now)
+
+    def _on_registered(self, now: float) -> None:
+        """Advertise the public address that the relay server has seen, and try the new route to missing peers."""
+        assert self.relay_server is not None
+        context, observed = self._context, self.relay_server.public_address
+        if observed is not None and observed != context.observed.get(RELAY_SERVER):
+            context.observed[RELAY_SERVER] = observed
+            self._advertise_addresses(now)
+        for peer in (*self._members.values(), *self._contacts.values()):
+            peer.initiator.retry_now(now)
+
     # Receiving and timers.
 
     def datagram_received(self, data: bytes, source: AnyAddress, now: float) -> None:
@@ -290,6 +321,8 @@ class Peers:
                 self.counters["data: unknown channel"] += 1
             else:
                 handler(data, source, now)
+        elif data[0] in relay_protocol.TYPES and self.relay_server is not None and type(source) is Address:
+            self.relay_server.datagram_received(data, source, now)
         elif data[1:4] != _HEAD_END or size != _SIZES.get(data[0], size):
             self.counters["datagram: size or version"] += 1
         elif data[0] == handshake.TYPE_INITIATION:
@@ -318,6 +351,8 @@ class Peers:
 
     def tick(self, now: float) -> None:
         """Run all timers that are due: retransmissions, keepalives, acknowledgments and expiries."""
+        if self.relay_server is not None:
+            self.relay_server.tick(now)
         for table in (self._members, self._contacts):
             for peer in table.values():
                 if now >= peer.deadline:

@@ -20,6 +20,7 @@ from failover.net import addresses
 from failover.net import host_names as names
 from failover.net.addresses import Address
 from failover.net.host_names import HostName
+from failover.net.relay.names import RelayName
 
 PREFIX = "failover1-"
 _QUOTES = "\"'`<>\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb"
@@ -27,6 +28,7 @@ _INVISIBLE = "\u00ad\u200b\u200c\u200d\u2060\ufeff"
 IGNORED_CHARACTERS = dict.fromkeys(map(ord, _QUOTES + _INVISIBLE))
 """A translation table that removes quotes and the invisible characters that chat programs and editors insert."""
 FORMAT = 1
+INVITE_SECRET_SIZE = 32
 CONTACTS_MAX = 4
 ADDRESSES_PER_CONTACT_MAX = 4
 TEXT_SIZE_MAX = 4096
@@ -40,6 +42,12 @@ Its second field is the ticket's total size, so that truncation can be detected.
 _ALPHABET = "abcdefghijklmnopqrstuvwxyz234567"
 _AS_DIGITS = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
 """Translates base32 characters to the digits that `int(text, 32)` expects."""
+_RELAY_MARK = b"failover relay\0\1"
+"""Marks the contact that stands for the relay. The relay's access key fills the rest of its member ID.
+
+Released versions of the library reject a ticket that has additional fields. They treat this contact as a member
+that does not respond, and can still join through the other contacts.
+"""
 _OTHER_VERSION = "this ticket is from a different version of the game; update the game or ask for a new ticket"
 
 
@@ -85,11 +93,15 @@ class Ticket:
     The cluster's members enforce the expiry, not the joiner.
     """
     version: int = FORMAT
+    relay: RelayName | None = None
+    """The relay through which the contacts can be reached. It takes the place of one contact."""
 
     def __post_init__(self) -> None:
         sizes = (len(self.cluster), len(self.entry_key), len(self.invite_id), len(self.invite_secret))
         require(sizes == (CLUSTER_ID_SIZE, 32, 16, 32))
-        require(1 <= len(self.contacts) <= CONTACTS_MAX and 0 <= self.expires_at < 2**64)
+        require(
+            1 <= len(self.contacts) <= CONTACTS_MAX - (self.relay is not None) and 0 <= self.expires_at < 2**64
+        )
         for contact in self.contacts:
             require(len(contact.member) == MEMBER_ID_SIZE)
             require(1 <= len(contact.addresses) + len(contact.names) <= ADDRESSES_PER_CONTACT_MAX)
@@ -105,7 +117,8 @@ class Ticket:
 
     def text(self) -> str:
         """Encode the ticket as a string that `Ticket.parse` can read."""
-        contacts = b"".join(_pack_contact(each) for each in self.contacts)
+        listed = self.contacts if self.relay is None else (*self.contacts, _relay_contact(self.relay))
+        contacts = b"".join(_pack_contact(each) for each in listed)
         head = _HEAD.pack(
             self.version,
             _HEAD.size + len(contacts) + CHECKSUM_SIZE,
@@ -114,7 +127,7 @@ class Ticket:
             self.invite_id,
             self.invite_secret,
             self.expires_at,
-            len(self.contacts),
+            len(listed),
         )
         return PREFIX + _to_base32(head + contacts + _checksum(head + contacts))
 
@@ -128,6 +141,10 @@ class Ticket:
             kept = kept[:-1]
             text = replace(self, contacts=kept).text()
         return text
+
+    def with_relay(self, relay: RelayName) -> Ticket:
+        """Return a ticket that names a relay, omitting the last contact if there is no room for it."""
+        return replace(self, contacts=self.contacts[: CONTACTS_MAX - 1], relay=relay)
 
     def with_issuer_at(self, ip: str) -> Ticket:
         """Return a ticket whose first contact, the member that issued it, can also be reached at `ip`.
@@ -160,6 +177,13 @@ class Ticket:
             return _unpack_untrusted(raw, is_exact)
         except (MalformedBytes, AssertionError, error):
             raise BadTicket("this ticket was mistyped or corrupted; copy the whole ticket again") from None
+
+
+def _relay_contact(relay: RelayName) -> Contact:
+    member = MemberId(_RELAY_MARK + relay.access_key)
+    return (
+        Contact(member, (relay.host,)) if isinstance(relay.host, Address) else Contact(member, (), (relay.host,))
+    )
 
 
 def _pack_contact(contact: Contact) -> bytes:
@@ -218,4 +242,12 @@ def _unpack_untrusted(raw: bytes, is_exact: bool) -> Ticket:
         contacts.append(Contact(member, found, named))
     if offset != size - CHECKSUM_SIZE or size != len(raw):
         raise MalformedBytes("ticket size")
-    return Ticket(ClusterId(cluster), tuple(contacts), entry_key, invite_id, invite_secret, expires_at, version)
+    relay = None
+    if contacts and contacts[-1].member.startswith(_RELAY_MARK):
+        last = contacts.pop()
+        hosts: list[Address | HostName] = [*last.addresses, *last.names]
+        if len(hosts) != 1:
+            raise MalformedBytes("relay")
+        relay = RelayName(hosts[0], last.member[len(_RELAY_MARK) :])
+    secrets = entry_key, invite_id, invite_secret
+    return Ticket(ClusterId(cluster), tuple(contacts), *secrets, expires_at, version, relay)

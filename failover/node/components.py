@@ -17,6 +17,7 @@ from failover.node.bootstrap.startup import StartupState
 from failover.node.bootstrap.storage_copies import IncarnationRecorder
 from failover.node.discovery.dns_cache import DnsCache
 from failover.node.discovery.lan_search import LanSearch, lan_bind_address
+from failover.node.discovery.relay_link import RelayLink
 from failover.node.discovery.shared_codes import SharedCodes
 from failover.node.hosting.host_changes import HostChanges
 from failover.node.hosting.server_runner import Serve, ServerRunner
@@ -120,6 +121,14 @@ class Components:
             ticket=self.invites.ticket,
             addresses=lambda: self.own_address.local,
             is_present=self._is_present,
+        )
+        self.relay = RelayLink(
+            context,
+            startup.peers.relay_server,
+            startup.relays,
+            open_invites=self.short_codes.open_invites,
+            ticket=self.invites.ticket,
+            dropped=self.short_codes.dropped,
         )
         self.divergence = DivergenceCheck(context)
         self.generations = Generations(context, self.requests, self.directory, self.divergence)

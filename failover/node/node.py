@@ -174,6 +174,8 @@ class Node:
             nursery.start_soon(others.names.keep_refreshing, others.names_of_missing, others.retry)
             if parts.lan_search is not None:
                 nursery.start_soon(parts.lan_search.run)
+            if parts.startup.peers.relay_server is not None:
+                nursery.start_soon(parts.relay.run)
             if self._group_members is not None:
                 nursery.start_soon(self._group_members.run)
             # A simulation must ignore the real computer's sleep notifications.

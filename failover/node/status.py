@@ -9,6 +9,7 @@ from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
 from failover.net.peer.link_status import LinkStatus
 from failover.net.peers import Peers
 from failover.node.components import Components
+from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host_changes import Change
 from failover.raft.membership import Membership
 from failover.raft.status import CoreStatus, CoreView, Role
@@ -142,6 +143,8 @@ class Status:
     """Members that were evicted while disconnected, to make room for new members. Each can return by opening its
     storage again, unless it has been removed permanently.
     """
+    relay: RelayStatus | None = None
+    """The state of the connection to the relay server, or None if this member uses no relay."""
 
     @property
     def storage_error(self) -> str:
@@ -189,6 +192,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
         trouble=components.lifecycle.storage_error,
         slow_snapshot_ms=components.snapshots.watch.slow_ms,
         inactive=components.context.inactive_members(),
+        relay=components.relay.status(),
     )
 
 

@@ -26,6 +26,8 @@ from failover.rooms.schema import Schema
 
 DIGEST_EVERY = 16
 SUMMARY_POLL_S = 0.25
+CODE_LETTERS = 8
+"""The last characters of an internet code are the room's code on the LAN."""
 INVITATION_WAIT_S = 2.0
 """How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
 _NOT_RESUMABLE = (BadTicket, failover.NotAdmitted, StorageInUse, failover.StorageCorrupt, failover.StorageCopied)
@@ -122,7 +124,7 @@ class Session:
         if target is not None:
             mine = [room for room in saved.saved_rooms(game) if _folded(room.name) == _folded(self._name)]
             for room in mine:  # a paused room does not answer to its code, so compare the codes first
-                if room.code and _letters(room.code) == _letters(target):
+                if room.code and _letters(room.code)[-CODE_LETTERS:] == _letters(target)[-CODE_LETTERS:]:
                     with suppress(*_NOT_RESUMABLE):
                         return await self._open(stack, room.path)
             with suppress(BadTicket):  # the target is not a short code, so it is a ticket
@@ -139,7 +141,8 @@ class Session:
 
     def _discovery_options(self) -> dict[str, Any]:
         bind = self._options.get("bind", "::")
-        return {"surroundings": self._surroundings} | ({} if ":" in bind else {"bind": bind})
+        shared = {"surroundings": self._surroundings, "relay": self._options.get("relay")}
+        return shared | ({} if ":" in bind else {"bind": bind})
 
     async def _open(self, stack: AsyncExitStack, path: Path | None, **how: Any) -> Member[RoomView]:
         machine, server = RoomMachine(self._schema), partial(serve, self._schema)

@@ -3,6 +3,7 @@
     def test_something(open_homes, tmp_path):
         homes = open_homes(Router.CONE, Router.CONE, Router.NONE)        # one member in each home
         homes = open_homes(Home(Router.CONE, members=2), Router.RANDOM)  # two members behind the first NAT
+        homes = open_homes(Home(Router.CONE, carrier=Router.CONE))       # double NAT
         a, b, c = homes.members                                          # in the order of the homes
         a.prefix        # the command prefix for a's namespace: `ip netns exec ...`
         a.address       # a's own IPv4 address; `a.address6` is reachable only within a's home
@@ -56,6 +57,7 @@ from tests.lab.links import Line, Route
 from tests.lab.namespaces import Namespaces, inside, ip, run, set_kernel_values
 
 LAN = "192.168.1"
+CARRIER = "100.64.0"
 PLUGGED_IN_S = 60.0
 FIRST_HOST = 10
 """The last octet of the address of a home's first member."""
@@ -76,6 +78,8 @@ class Home:
     router: Router
     members: int = 1
     """The initial number of members."""
+    carrier: Router | None = None
+    """A second NAT between the home's router and the internet (carrier-grade or double NAT), if any."""
     number: int = 0
     namespace: str = ""
     """The namespace of the router, or of the switch that replaces it in a home without a NAT."""
@@ -85,6 +89,11 @@ class Home:
     def network(self) -> str:
         """The first three octets of the members' addresses."""
         return f"11.22.{self.number}" if self.router is Router.NONE else LAN
+
+    @property
+    def is_symmetric(self) -> bool:
+        """Whether a NAT gives the members a different public port for each destination."""
+        return Router.RANDOM in (self.router, self.carrier)
 
     @property
     def gateway(self) -> str:
@@ -246,27 +255,25 @@ class Homes:
         """Create a home's router or switch, its LAN bridge and its link to the internet."""
         home.number = next(self._numbers)
         home.namespace = self._namespaces.add(f"home{home.number}")
-        gateway = f"11.22.{home.number}.254"
-        ip(
-            home.namespace,
-            "link add lan type bridge",
-            "link set lan up",
-            f"link add wan type veth peer name home{home.number} netns {self.internet}",
-            "link set wan up",
-        )
+        outermost = home.namespace if home.carrier is None else self._namespaces.add(f"carrier{home.number}")
+        address, gateway = home.public, f"11.22.{home.number}.254"
+        ip(outermost, f"link add wan type veth peer name home{home.number} netns {self.internet}")
         ip(self.internet, f"addr add {gateway}/24 dev home{home.number}", f"link set home{home.number} up")
+        if home.carrier is not None:
+            ip(
+                outermost,
+                f"link add lan type veth peer name wan netns {home.namespace}",
+                f"addr add {CARRIER}.1/24 dev lan",
+                "link set lan up",
+            )
+            _start_nat(outermost, home.carrier, address, gateway)
+            address, gateway = f"{CARRIER}.2", f"{CARRIER}.1"
+        ip(home.namespace, "link add lan type bridge", "link set lan up")
         if home.router is Router.NONE:
-            ip(home.namespace, "link set wan master lan")
+            ip(home.namespace, "link set wan up", "link set wan master lan")
             return
-        ip(
-            home.namespace,
-            f"addr add {home.public}/24 dev wan",
-            f"addr add {LAN}.1/24 dev lan",
-            f"addr add fd77::{home.number}:1/64 dev lan nodad",
-            f"route add default via {gateway}",
-        )
-        set_kernel_values(home.namespace, _FORWARDING)
-        run(*inside(home.namespace), "nft", "-f", "-", text=_RULES.format(masquerade=home.router.value))
+        ip(home.namespace, f"addr add {LAN}.1/24 dev lan", f"addr add fd77::{home.number}:1/64 dev lan nodad")
+        _start_nat(home.namespace, home.router, address, gateway)
 
     def _plug_in(self, place: Place, home: Home, leaving: str | None = None) -> None:
         """Give `place` a new interface in `home`. Once it is up, run the `ip` command `leaving` to remove the old
@@ -296,6 +303,13 @@ class Homes:
         if isinstance(what, Home):
             return self.internet, f"link set home{what.number}"
         return what.home.namespace, f"link set to-{what.interface}"
+
+
+def _start_nat(namespace: str, router: Router, address: str, gateway: str) -> None:
+    """Configure a router's `wan` interface, and translate the traffic that leaves through it."""
+    ip(namespace, "link set wan up", f"addr add {address}/24 dev wan", f"route add default via {gateway}")
+    set_kernel_values(namespace, _FORWARDING)
+    run(*inside(namespace), "nft", "-f", "-", text=_RULES.format(masquerade=router.value))
 
 
 def _wait_until_plugged_in(what: Place | Home) -> None:

@@ -53,6 +53,8 @@ def opener(homes: Homes, sockets: list[socket.socket]):
         ((Router.CONE, Router.CONE), True),
         ((Router.CONE, Router.RANDOM), False),
         ((Router.RANDOM, Router.RANDOM), False),
+        ((Home(Router.CONE, carrier=Router.CONE), Router.CONE), True),
+        ((Home(Router.CONE, carrier=Router.RANDOM), Router.CONE), False),
     ],
 )
 def test_hole_punching_succeeds_only_if_neither_nat_is_symmetric(open_homes, sockets, routers, is_punched):

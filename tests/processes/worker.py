@@ -106,6 +106,7 @@ class Worker:
             name=self.options["name"],
             bind=self.options.get("bind", "127.0.0.1"),
             port=self.options.get("port", 0),
+            relay=self.options.get("relay"),
             serve=self.serve,
             settings=failover.Settings.from_toml(self.options.get("settings", "")),
             wake=self.hear,
@@ -231,6 +232,7 @@ class Worker:
             "digest": status.digest.hex(),
             "commitment": known_commitment(self.member),
             "survives": status.failures_survived,
+            "has_relay": status.relay is not None and status.relay.is_connected,
             "port": self.member.address.port,
             "dropped": dict(status.dropped),
             "members": {m.member.hex(): [m.kind, m.is_connected] for m in status.members},
@@ -241,6 +243,16 @@ class Worker:
         """Create a ticket."""
         assert self.member is not None
         return {"ticket": await self.member.invite(uses=uses)}
+
+    async def do_short_code(self, uses: int) -> dict[str, Any]:
+        """Open a short code."""
+        assert self.member is not None
+        return {"code": await self.member.short_code(uses=uses)}
+
+    async def do_invitation(self) -> dict[str, Any]:
+        """Return the cluster's newest open code, or None."""
+        assert self.member is not None
+        return {"code": self.member.invitation and self.member.invitation.code}
 
     async def do_hand_over(self, to: str | None = None) -> dict[str, Any]:
         """Transfer leadership, to the member `to` if it is given."""

@@ -11,7 +11,7 @@ import ipaddress
 from collections import deque
 from collections.abc import Callable
 
-from failover.net.addresses import AnyAddress, RelayedAddress
+from failover.net.addresses import RELAY_SERVER, AnyAddress, RelayedAddress
 from failover.net.rate_limit import TokenBucket
 
 LOAD_PER_S = 20
@@ -89,11 +89,12 @@ class HandshakeLimits:
 def network_of(address: AnyAddress) -> bytes:
     """Return the key under which a source is rate limited: its IPv4 address, or its IPv6 /64 prefix.
 
-    A household usually has a whole IPv6 /64, so all addresses in that range count as one source. For a relayed
-    datagram, the relay counts as the source, because the original sender has not been verified yet.
+    A household usually has a whole IPv6 /64, so all addresses in that range count as one source. A relaying
+    member counts as the source, because the original sender has not been verified yet. The relay server verifies
+    its clients, so each of them is a source of its own.
     """
     if isinstance(address, RelayedAddress):
-        return address.relay
+        return address.member if address.relay == RELAY_SERVER else address.relay
     try:
         packed = ipaddress.ip_address(address.ip).packed
     except ValueError:  # a custom transport may use addresses that are not IP addresses

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import hmac
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass
 from hashlib import blake2s
 
@@ -97,6 +98,7 @@ class CodeServer:
         transmit: Sends a datagram.
         title: The sanitized title to list with the code, at most 96 bytes of UTF-8, or "" for an unlisted code.
         application_id: The application under which the code is listed, or "" if the application has no id.
+        on_wrong_code: Called with the address of each client whose code was wrong.
     """
 
     def __init__(
@@ -110,6 +112,7 @@ class CodeServer:
         transmit: Transmit,
         title: str = "",
         application_id: str = "",
+        on_wrong_code: Callable[[Address], None] = lambda source: None,
     ) -> None:
         self.counters: Counter[str] = Counter()
         """The number of dropped datagrams, by reason."""
@@ -124,6 +127,7 @@ class CodeServer:
         self._application_id = application_id
         self._entropy = entropy
         self._transmit = transmit
+        self._on_wrong_code = on_wrong_code
         self._cookie_key = entropy(32)
         self._exchanges: dict[bytes, _Exchange] = {}
         self._failures: Counter[str] = Counter()
@@ -259,6 +263,7 @@ class CodeServer:
             del self._exchanges[nonce]
             self._fail(exchange)
             self._drop("confirm: wrong code")
+            self._on_wrong_code(exchange.source)
             return False
         self.uses -= 1
         exchange.sealed = datagram(TICKET, nonce, seal(key, nonce, self.ticket))

@@ -83,9 +83,15 @@ class NetContext:
     copy_detector: CopyDetector = field(init=False)
     relayer: Relayer = field(init=False)
     observed: dict[MemberId, Address] = field(default_factory=dict)
-    """This member's address as observed by each peer.
+    """This member's address as observed by each peer and by the relay server.
 
     If this member is behind a NAT, that is its public address.
+    """
+    predicted: Address | None = None
+    """A guess at this member's public address, from the public IP address of a peer on the same LAN.
+
+    A member whose only direct paths are on its LAN has no peer that could observe its public address. Most NATs
+    keep the local port if it is free, so the guess usually allows hole punching.
     """
     channels: dict[int, DatagramHandler] = field(default_factory=dict)
     """Maps each open channel's number to the function that handles the channel's DATA datagrams.
@@ -138,10 +144,12 @@ class NetContext:
     def candidates(self) -> tuple[Address, ...]:
         """Return the addresses that this member advertises to its peers.
 
-        The public addresses that peers have reported for this member come first, followed by its local addresses.
+        The observed or predicted public addresses come first, followed by the local addresses.
         """
         seen = dict.fromkeys(self.observed.values())
         public = [address for address in seen if address not in self.addresses]
+        if self.predicted is not None and all(each.ip != self.predicted.ip for each in (*public, *self.addresses)):
+            public.insert(0, self.predicted)
         return (*public[:OBSERVED_ADVERTISED_MAX], *self.addresses)[:ADDRESSES_MAX]
 
     def log_keys(self, *, ours: int, receive: bytes, theirs: int, send: bytes) -> None:

@@ -150,6 +150,12 @@ class HandshakeInitiator:
         self._backoff = HURRIED_S
         self._initiate(now)
 
+    def retry_now(self, now: float) -> None:
+        """Retry the handshake in progress at once and reset the backoff, because a new route has appeared."""
+        if self.is_running:
+            self._backoff = self._context.timings.handshake_retry_s
+            self._initiate(now)
+
     def cancel(self) -> None:
         """Stop the handshake in progress.
 

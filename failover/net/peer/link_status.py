@@ -18,9 +18,9 @@ class LinkStatus:
     address: str
     """The other member's current address, or "" if there is no path or the path is relayed."""
     path: str
-    """The kind of network path: `lan`, `direct` (over the internet) or `relayed` (through a third member).
+    """The kind of network path: `lan`, `direct` (over the internet) or `relayed`.
 
-    It is "" if there is no path.
+    A relayed path goes through a third member or through the relay server. The value is "" if there is no path.
     """
     path_s: float | None
     """How long the current path has been in use, in seconds, or None without a path."""

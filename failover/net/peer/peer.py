@@ -12,7 +12,7 @@ from failover.encoding.codec import UnknownKind
 from failover.errors import MalformedBytes
 from failover.ids import MemberId
 from failover.net import frames, message_log
-from failover.net.addresses import Address, AnyAddress, RelayedAddress, has_wrong_relay_sender
+from failover.net.addresses import Address, AnyAddress, RelayedAddress, has_wrong_relay_sender, ip_of
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.copy_detection import SealedIncarnation
 from failover.net.crypto.handshake import InitiationPayload, ResponsePayload
@@ -333,6 +333,7 @@ class Peer:
                 self.context.relayer.on_refused(self.member, frame, now)
             case frames.Addresses(candidates):
                 self.paths.on_addresses(candidates, now)
+                self._predict_public_address(now)
             case _:
                 self._on_transfer_frames([frame], now)
 
@@ -426,15 +427,36 @@ class Peer:
             return
         if address == context.observed.get(self.member):
             return
-        if self._address_reports is None:
-            self._address_reports = TokenBucket(ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST, now)
-        if not self._address_reports.take(now):
-            context.counters["pong: sees us elsewhere too often"] += 1
+        if not self._may_report_address(now):
             return
         is_new = address not in context.observed.values() and address not in context.addresses
         context.observed[self.member] = address
         if is_new:
             context.on_new_address(now)
+
+    def _predict_public_address(self, now: float) -> None:
+        """If the peer is on this member's LAN, assume that both are behind the same NAT."""
+        context, active = self.context, self.paths.active
+        if type(active) is not Address or not ip_of(active).is_private:
+            return
+        theirs = (each for each in (*self.addresses.claimed, *self.addresses.known) if ":" not in each.ip)
+        public = next((each for each in theirs if ip_of(each).is_global), None)
+        local = next((each for each in context.addresses if ip_of(each).is_private), None)
+        if public is None or local is None:
+            return
+        predicted = Address(public.ip, local.port)
+        if predicted != context.predicted and self._may_report_address(now):
+            before, context.predicted = context.candidates(), predicted
+            if context.candidates() != before:
+                context.on_new_address(now)
+
+    def _may_report_address(self, now: float) -> bool:
+        if self._address_reports is None:
+            self._address_reports = TokenBucket(ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST, now)
+        is_allowed = self._address_reports.take(now)
+        if not is_allowed:
+            self.context.counters["pong: sees us elsewhere too often"] += 1
+        return is_allowed
 
     def _on_path_switch(self) -> None:
         """Discard the measurements of the previous path."""

@@ -1,7 +1,7 @@
 """Relays datagrams between members that cannot reach each other directly.
 
-A relay is a third member that forwards the datagrams. A datagram passes through at most one relay. Only current
-members can use a relay, and their traffic is rate limited.
+A relay is either a third member or the relay server (`net.relay`). A datagram passes through at most one relay. A
+member forwards datagrams only for current members, and limits their rate.
 
 Relayed datagrams stay encrypted end to end. The relay learns only which members communicate and how much they
 send.
@@ -9,19 +9,21 @@ send.
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
 from failover.ids import MemberId
 from failover.net import frames
-from failover.net.addresses import AnyAddress, RelayedAddress, short_id
+from failover.net.addresses import RELAY_SERVER, AnyAddress, RelayedAddress, short_id
 from failover.net.datagram import DATAGRAM_SIZE_MAX
 from failover.net.rate_limit import TokenBucket
+from failover.net.relay.client import RelayClient
 from failover.net.transfers.congestion import RoundTripTime
 
 RELAYS_MAX = 2
-"""The maximum number of relays that are tried at a time to reach one peer."""
+"""The maximum number of relaying members that are tried at a time to reach one peer."""
 REFUSED_S = 2.0
 """How many seconds to wait before retrying a relay that reported that it cannot reach a peer."""
 REFUSALS_MAX = 256
@@ -67,6 +69,18 @@ class Relayer:
         self._buckets: dict[MemberId, TokenBucket] = {}
         self.passed_on = 0
         """The number of datagrams forwarded for other members."""
+        self.server: RelayClient | None = None
+
+    def use_server(self, client: RelayClient) -> None:
+        """Offer the relay server as a route to every peer."""
+        self.server = client
+        client.on_forwarded = self._on_forwarded
+        client.on_absent = lambda mailbox, now: self._avoid(RelayedAddress(RELAY_SERVER, mailbox), now)
+
+    def _on_forwarded(self, datagram: bytes, mailbox: bytes, now: float) -> None:
+        route = RelayedAddress(RELAY_SERVER, mailbox)
+        self._refused.pop(route, None)
+        self._on_relayed(datagram, route, now)
 
     def set_members(self, hops: Iterable[Hop]) -> None:
         """Set the current members. Nothing is relayed from or to any other peer."""
@@ -78,20 +92,35 @@ class Relayer:
     # Using relays.
 
     def routes_to(self, target: Hop, now: float) -> list[RelayedAddress]:
-        """Return the routes that reach `target` through a relay, starting with the lowest-latency relay."""
+        """Return the routes that reach `target` through a relay.
+
+        The relay server comes first, because that route does not depend on any member. The relaying members follow
+        in order of latency.
+        """
         wanted = short_id(target.member)
+        by_server = [RelayedAddress(RELAY_SERVER, wanted)]
+        if self.server is None or not self.server.is_registered or self._refused.get(by_server[0], now) > now:
+            by_server.clear()
         if self._members.get(wanted) is not target:
-            return []
+            return by_server
         routes = [
             (other.round_trip.smoothed_s or 1.0, RelayedAddress(other.member, wanted))
             for other in self._members.values()
             if other is not target and other.is_direct and other.is_connected
         ]
-        return [route for _, route in sorted(routes) if self._refused.get(route, now) <= now][:RELAYS_MAX]
+        by_members = [route for _, route in sorted(routes) if self._refused.get(route, now) <= now]
+        return by_server + by_members[:RELAYS_MAX]
+
+    def was_refused(self, route: RelayedAddress, now: float) -> bool:
+        """Return whether a relay has reported within the last few seconds that it cannot use this route."""
+        return self._refused.get(route, -math.inf) + 2 * REFUSED_S > now
 
     def send(self, datagram: bytes, route: RelayedAddress, now: float) -> None:
         """Ask the relay in `route` to forward a datagram."""
         assert len(datagram) <= DATAGRAM_SIZE_MAX
+        if route.relay == RELAY_SERVER and self.server is not None:
+            self.server.forward(datagram, route.member, now)
+            return
         relay = self._members.get(short_id(route.relay))
         if relay is None or not relay.is_direct:
             self._counters["relay: out of reach"] += 1
@@ -100,9 +129,12 @@ class Relayer:
 
     def on_refused(self, relay: MemberId, frame: frames.RelayRefused, now: float) -> None:
         """Handle a relay's report that it cannot reach a member, by avoiding that route for `REFUSED_S`."""
-        self._refused = {route: until for route, until in self._refused.items() if until > now}
+        self._avoid(RelayedAddress(relay, frame.member), now)
+
+    def _avoid(self, route: RelayedAddress, now: float) -> None:
+        self._refused = {each: until for each, until in self._refused.items() if self.was_refused(each, now)}
         if len(self._refused) < REFUSALS_MAX:
-            self._refused[RelayedAddress(relay, frame.member)] = now + REFUSED_S
+            self._refused[route] = now + REFUSED_S
 
     # Acting as a relay.
 

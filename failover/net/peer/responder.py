@@ -31,7 +31,14 @@ from hashlib import blake2s
 
 from failover.errors import MalformedBytes
 from failover.ids import MemberId, immutable
-from failover.net.addresses import Address, AnyAddress, RelayedAddress, has_wrong_relay_sender
+from failover.net.addresses import (
+    RELAY_SERVER,
+    Address,
+    AnyAddress,
+    RelayedAddress,
+    has_wrong_relay_sender,
+    short_id,
+)
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.cookies import CookieMaker
@@ -168,7 +175,9 @@ class HandshakeResponder:
         reconnects from its previous network, so a flood from other networks cannot lock it out.
         """
         if isinstance(source, RelayedAddress):
-            return True  # a relay is always a member, and the per-source rate limit still applies
+            # A relaying member forwards only for members. The relay server forwards for any client, but it
+            # authenticates the sender's ID.
+            return source.relay != RELAY_SERVER or source.member in map(short_id, self._members)
         network = network_of(source)
         return any(
             network_of(address) == network
@@ -195,7 +204,8 @@ class HandshakeResponder:
             return "static key in a second spelling"
         is_joiner = payload.invite_id != handshake.NO_INVITE
         if isinstance(source, RelayedAddress) and (
-            is_joiner or has_wrong_relay_sender(source, MemberId(responder.initiator_static))
+            (is_joiner and source.relay != RELAY_SERVER)
+            or has_wrong_relay_sender(source, MemberId(responder.initiator_static))
         ):
             return "relayed for who is no member"
         found = self._admit(MemberId(responder.initiator_static), payload, source, now)

@@ -15,11 +15,10 @@ from failover.encoding.displayed_text import displayed_reason
 from failover.errors import MalformedBytes, NotAdmitted, StorageCorrupt, Unreachable
 from failover.ids import SecretKey, fingerprint, mutable
 from failover.messages import WIRE, JoinAccepted, JoinPending, JoinRefused, JoinRequest
-from failover.net.named_transport import NamedTransport, name_of
 from failover.net.peers import Peers
 from failover.net.secrets import SECRETS_MAX, Secrets
-from failover.net.sockets import Transport
 from failover.net.tickets import Contact, Ticket
+from failover.node.bootstrap.join_diagnosis import describe_no_response
 from failover.node.bootstrap.storage_copies import storage_copied_error
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Clock
@@ -153,7 +152,10 @@ class JoinClient:
                 progress.connected_at = clock()
             if peers.copy_detector.later is not None:
                 raise storage_copied_error()
-            _check_timeouts(progress, contacts, self.transport.real, began, clock())
+            if clock() - progress.connected_at > UNREACHABLE_AFTER_S:
+                real = self.transport.real
+                raise Unreachable(describe_no_response(contacts, peers, real, UNREACHABLE_AFTER_S, clock()))
+            _check_timeouts(progress, began, clock())
             with trio.move_on_after(max(WAIT_S_MIN, min(ask_at, peers.deadline) - clock())):
                 await transport.wait_readable()
             while (datagram := transport.receive_nowait()) is not None:
@@ -178,12 +180,8 @@ class JoinClient:
         self.peers.join_inbox.clear()
 
 
-def _check_timeouts(
-    progress: _JoinProgress, contacts: Sequence[Contact], transport: Transport, began: float, now: float
-) -> None:
-    """Raise Unreachable if the timeout for connecting, for admission or for manual approval has expired."""
-    if now - progress.connected_at > UNREACHABLE_AFTER_S:
-        _raise_unreachable(contacts, transport)
+def _check_timeouts(progress: _JoinProgress, began: float, now: float) -> None:
+    """Raise Unreachable if the timeout for admission or for manual approval has expired."""
     if now - progress.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
             f"the cluster responded, but did not admit this member within {ADMITTED_WITHIN_S:g} s; too few "
@@ -191,33 +189,6 @@ def _check_timeouts(
         )
     if now - began > CONFIRMED_WITHIN_S:
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")
-
-
-_STALE_TICKET_HINT = (
-    "a ticket stops working once a member is removed, or once more than three have left the cluster"
-)
-"""The part of an error message that explains why a ticket can stop working.
-
-A ticket contains one of the cluster's secret keys, and the cluster replaces its keys whenever a member leaves.
-Members ignore a joiner whose key is too old (see `net.secrets.SECRETS_MAX`).
-"""
-
-
-def _raise_unreachable(contacts: Sequence[Contact], transport: Transport) -> None:
-    """Raise Unreachable with the addresses that did not respond."""
-    addresses = [address for contact in contacts for address in contact.addresses]
-    if isinstance(transport, NamedTransport):
-        names = ", ".join(repr(name_of(address)) for address in addresses)
-        raise Unreachable(
-            f"no response from {names} within {UNREACHABLE_AFTER_S:g} s; check that the game is still "
-            "running, that all members use the same kind of transport, and that the ticket is current "
-            f"({_STALE_TICKET_HINT})"
-        )
-    raise Unreachable(
-        f"no response from {', '.join(map(str, addresses))} within {UNREACHABLE_AFTER_S:g} s; check that "
-        "the game is still running, that no firewall blocks UDP, and that the ticket is current "
-        f"({_STALE_TICKET_HINT})"
-    )
 
 
 def known_cluster(storage: Storage) -> JoinAccepted | None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import KW_ONLY, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -21,6 +21,7 @@ from failover.net.crypto.handshake import NO_INVITE
 from failover.net.crypto.noise import public_key
 from failover.net.lan import short_code_text
 from failover.net.peers import Peers
+from failover.net.relay.names import RelayName
 from failover.net.secrets import Secrets
 from failover.net.sockets import Transport, UdpTransport
 from failover.net.tickets import Ticket
@@ -33,11 +34,14 @@ from failover.node.bootstrap.join_client import (
     ticket_for_refresh,
 )
 from failover.node.bootstrap.rejoin import rejoin, stored_rejoin
+from failover.node.bootstrap.relay_choice import RelayOptions, choose_relay, store_relay
 from failover.node.bootstrap.storage_copies import NOTE_INCARNATIONS, mark_copy, read_incarnations, refuse_copy
 from failover.node.discovery.dns_cache import DnsCache
-from failover.node.discovery.short_codes import ticket_by_code
+from failover.node.discovery.relay_lookup import keep_resolved
+from failover.node.discovery.short_codes import redeem_code
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Entropy, Surroundings
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.raft.effects import HardState, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
@@ -93,6 +97,8 @@ class StartupState:
     """The event to emit if the member moved to another generation (branch of the cluster's history) during this
     startup, and None otherwise.
     """
+    relays: tuple[RelayName, ...] = ()
+    """The relays that the application named. `peers.relay_server` is the one in use, which may be another."""
 
 
 def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
@@ -128,8 +134,8 @@ def check_stored(storage: Storage, versions: Versions) -> None:
 def check_application(storage: Storage, application_id: str) -> None:
     """Raise UsageError if the storage belongs to another application. Record the id in a new storage.
 
-    A storage that was written without an id never gets one. Otherwise, opening it once with the wrong game would
-    lock out the right one.
+    A storage file that was written without an id never gets one. Otherwise, opening it once with the wrong game
+    would lock out the right one.
     """
     stored = (storage.get_note(NOTE_APPLICATION) or b"").decode(errors="replace")
     if stored == application_id:
@@ -176,8 +182,15 @@ async def _bind_with_retry(kind: type[UdpTransport], bind: str, port: int) -> Ud
     return kind(bind, port)
 
 
-async def read_ticket(text: str | None, storage: Storage, bind: str, surroundings: Surroundings) -> Ticket | None:
-    """Parse `text` as a ticket. If it is a short code, exchange it for a ticket over the LAN first.
+async def read_ticket(
+    text: str | None,
+    storage: Storage,
+    bind: str,
+    relay: RelayOptions,
+    transport: Transport,
+    surroundings: Surroundings,
+) -> Ticket | None:
+    """Parse `text` as a ticket. If it is a short code, exchange it for a ticket first.
 
     Returns None for a short code if the storage already belongs to a cluster.
     """
@@ -185,7 +198,7 @@ async def read_ticket(text: str | None, storage: Storage, bind: str, surrounding
         if storage.get_note(NOTE_CLUSTER) is not None:
             return None
         bind = bind if ":" not in bind else "0.0.0.0"  # noqa: S104
-        text = await ticket_by_code(text, bind=bind, surroundings=surroundings)
+        text = await redeem_code(text, bind, relay.named, transport, surroundings)
     return Ticket.parse(text) if text is not None else None
 
 
@@ -212,6 +225,7 @@ class StartOptions:
     """
     is_witness: bool
     application: Application
+    relay: RelayOptions
 
 
 async def bootstrap_group(
@@ -250,7 +264,10 @@ async def open_identity(
         _create_cluster(storage, identity, info, start.promise_ceiling_s, surroundings.entropy)
     known, rejoined = known_cluster(storage), None
     has_joined = known is None
-    peers, incarnation = _open_peers(storage, identity, info, start.ticket, transport, surroundings)
+    relay, is_relay_kept = await choose_relay(
+        start.relay, start.ticket, storage, transport.transport, surroundings
+    )
+    peers, incarnation = _open_peers(storage, identity, info, start.ticket, relay, transport, surroundings)
     request = (
         JoinAsWitness(NO_INVITE, info.name, info.addresses, start.versions)
         if start.is_witness
@@ -258,15 +275,35 @@ async def open_identity(
     )
     join_client = JoinClient(peers, transport, request, surroundings.clock)
     with _mark_if_copied(storage, peers):
-        if known is not None:
-            known, rejoined = await _resume(join_client, start.ticket, storage, known, surroundings)
-        else:
-            assert start.ticket is not None, "without a ticket, a cluster was created above"
-            known = await _join(join_client, start.ticket, storage, None, surroundings)
+        async with _resolving_relay(peers, surroundings):
+            if known is not None:
+                known, rejoined = await _resume(join_client, start.ticket, storage, known, surroundings)
+            else:
+                assert start.ticket is not None, "without a ticket, a cluster was created above"
+                known = await _join(join_client, start.ticket, storage, None, surroundings)
+    if relay is not None and is_relay_kept:
+        store_relay(storage, relay)
     peers.set_generation(known.generation)
     peers.set_members({other.member: other.parsed_addresses() for other in known.members})
     has_joined |= rejoined is not None
-    return StartupState(identity, known, peers, info, incarnation, has_joined, start.addresses, rejoined)
+    return StartupState(
+        identity, known, peers, info, incarnation, has_joined, start.addresses, rejoined, start.relay.named
+    )
+
+
+@asynccontextmanager
+async def _resolving_relay(peers: Peers, surroundings: Surroundings) -> AsyncIterator[None]:
+    """Resolve the relay's name in the background, so that a slow DNS server does not delay a join on the LAN."""
+    client = peers.relay_server
+    if client is None:
+        yield
+        return
+    async with open_unwrapping_nursery() as nursery:
+        nursery.start_soon(
+            keep_resolved, client, surroundings, lambda found: client.set_addresses(found, surroundings.clock())
+        )
+        yield
+        nursery.cancel_scope.cancel()
 
 
 def _generate_identity(storage: Storage, start: StartOptions, entropy: Entropy) -> Identity:
@@ -401,6 +438,7 @@ def _open_peers(
     identity: Identity,
     info: MemberInfo,
     ticket: Ticket | None,
+    relay: RelayName | None,
     transport: OpenedTransport,
     surroundings: Surroundings,
 ) -> tuple[Peers, int]:
@@ -430,6 +468,7 @@ def _open_peers(
         open_sink=_no_snapshots_yet,
         log_key=transport.log_key,
         met=read_incarnations(storage.get_note(NOTE_INCARNATIONS)),
+        relay=relay,
     )
     return peers, incarnation
 

@@ -67,7 +67,10 @@ class Invitation:
     """
 
     code: str = field(repr=False)
-    """The short code, such as K7QF-3MDA, for players on the LAN."""
+    """The short code, such as K7QF-3MDA, for players on the LAN.
+
+    If this member uses a relay, the code has a third group, as in T9XB-K7QF-3MDA, and works in any network.
+    """
     ticket: str = field(repr=False)
     """A ticket for players anywhere. Its text changes as members connect, disconnect and change addresses.
 
@@ -75,6 +78,11 @@ class Invitation:
     """
     title: str
     """The title under which the game appears in `listed_games`, or "" if the game is not listed."""
+
+
+def _code_of(ticket: Ticket) -> str:
+    derive = short_code_text.from_secret if ticket.relay is None else short_code_text.internet_code
+    return derive(ticket.invite_secret)
 
 
 @mutable
@@ -169,19 +177,25 @@ class SharedCodes:
         """Open, serve and return a code for the invite in `ticket`.
 
         This member's previous code is closed, even if this method fails. Raises PortInUse or Unreachable if the
-        sockets cannot be opened.
+        sockets cannot be opened and there is no relay.
         """
         for previous in self._codes.values():
             if previous.opener == self._me and not previous.is_closed:
                 self._close(previous)
         self._own = None
         code = _Code(ticket.invite_id, self._me, uses, self._clock() + valid_s, title)
-        self._start_serving(code, ticket)
+        try:
+            self._start_serving(code, ticket)
+        except (PortInUse, Unreachable) as error:
+            if ticket.relay is None:
+                raise
+            log.info("the short code works only through the relay, not on the LAN: %s", error)
+            code.vacant_at = self._clock() + RETRY_S
         self._own = code
         self._add(code)
         self._announce(code)
         self.refresh_invitation()
-        return short_code_text.from_secret(ticket.invite_secret)
+        return _code_of(ticket)
 
     def relist(self, title: str | None) -> None:
         """Change a listed code's title, or hide its listing if `title` is None. See `Member.relist`."""
@@ -248,6 +262,12 @@ class SharedCodes:
         codes = map(self._codes.get, reversed(cluster_info.invites) if cluster_info is not None else ())
         return next((code for code in codes if code is not None and self._is_open(code)), None)
 
+    def open_invites(self) -> list[OpenInvite]:
+        """Return the invites that have an open code, newest first."""
+        cluster_info = self._context.replica.cluster_info
+        invites = reversed(cluster_info.invites.values()) if cluster_info is not None else ()
+        return [each for each in invites if each.invite in self._codes and self._is_open(self._codes[each.invite])]
+
     def _ticket_for(self, code: _Code) -> Ticket | None:
         invite = self._invite_of(code)
         try:
@@ -262,8 +282,7 @@ class SharedCodes:
         if code is None or ticket is None:
             self._newest = None
         else:
-            letters = short_code_text.from_secret(ticket.invite_secret)
-            self._newest = code, Invitation(letters, ticket.text(), code.listed_title)
+            self._newest = code, Invitation(_code_of(ticket), ticket.text(), code.listed_title)
 
     def _add(self, code: _Code) -> None:
         if len(self._codes) >= CODES_MAX:

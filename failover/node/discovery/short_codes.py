@@ -7,17 +7,24 @@ and `shared_codes` drives its server side.
 from __future__ import annotations
 
 import importlib
+import math
+from collections.abc import Sequence
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
 import trio
 
 from failover.encoding.displayed_text import displayed_title
-from failover.errors import Unreachable, UsageError
+from failover.errors import PortInUse, Unreachable, UsageError
 from failover.net.lan import short_code_text
 from failover.net.lan.short_code_exchange import TITLE_SIZE_MAX
+from failover.net.relay import names
+from failover.net.relay.names import RelayName
+from failover.net.sockets import ALL, Transport, UdpTransport
 from failover.net.tickets import Ticket
+from failover.node.discovery.relay_lookup import ticket_by_relay
 from failover.node.runtime.surroundings import Surroundings, system_clock
-from failover.node.runtime.trio_tools import ki_protected
+from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 
 if TYPE_CHECKING:
     from failover.net.lan.short_code_list import ListedGame
@@ -31,6 +38,8 @@ RECEIVE_BATCH_SIZE = 64
 """The maximum number of datagrams that `listed_games` reads before it checks its deadline again, so that a flood
 of datagrams cannot prolong the call.
 """
+LAN_DELAY_S, LAN_FALLBACK_S = 1.0, 1.5
+"""When the lookup of an internet code also starts on the LAN, and how long it then searches, in seconds."""
 INVITE_GRACE_S = 60.0
 """How many seconds longer a short code's ticket stays valid than the code itself.
 
@@ -74,34 +83,108 @@ def sanitize_title(listed: str) -> str:
 
 
 @ki_protected
-async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surroundings | None = None) -> str:  # noqa: S104
-    """Exchange a short code for a ticket, by finding the member on this LAN that issued the code.
+async def ticket_by_code(
+    code: str,
+    *,
+    bind: str = "0.0.0.0",  # noqa: S104  # all interfaces
+    relay: str | Sequence[str] | None = None,
+    surroundings: Surroundings | None = None,
+) -> str:
+    """Exchange a short code for a ticket, by finding its game on this LAN or through a relay.
 
     `open_member(ticket=code)` does this automatically.
 
     Args:
         code: the code as the user typed it. Case, dashes and spaces are ignored.
         bind: the local address to send from, or "0.0.0.0" for all interfaces.
+        relay: the relays on which to look up an internet code, as for `open_member`.
         surroundings: replaces the clock, the RNG and the sockets in tests. None uses the real system.
 
     Raises:
         BadTicket: `code` is not a well-formed short code.
-        Unreachable: no member on the LAN accepted the code within 12 seconds. A stateful firewall on this computer
+        BadAddress: `relay` is not a valid name.
+        Unreachable: no game accepted the code within 12 seconds. On a LAN, a stateful firewall on this computer
             can cause this by dropping the reply to the discovery query; a ticket works despite such a firewall.
 
     Cancellation releases all resources, but may still consume one use of the code.
     """
     world = surroundings or Surroundings()
-    letters = short_code_text.parse(code)
+    relays = names.parse_list(relay) if relay is not None else names.from_environment(world.environ)
+    if short_code_text.split(code)[0] is None or not relays:
+        return await redeem_code(code, bind, (), None, world)
+    with closing(UdpTransport(ALL if bind == "0.0.0.0" else bind)) as transport:  # noqa: S104  # all interfaces
+        return await redeem_code(code, bind, relays, transport, world)
+
+
+@ki_protected
+async def redeem_code(
+    code: str, bind: str, relays: Sequence[RelayName], transport: Transport | None, world: Surroundings
+) -> str:
+    """Exchange a code for a ticket. An internet code is looked up through `transport`, and also on the LAN."""
+    slot, letters = short_code_text.split(code)
     await preload(world)
+    if slot is None:
+        return await _ticket_from_lan(letters, bind, world)
+    if relays and transport is not None:
+        return await _ticket_from_anywhere(slot, letters, bind, relays, transport, world)
+    try:
+        return await _ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
+    except Unreachable:
+        raise Unreachable(
+            "this code is for play over the internet, but no relay is set, and no game on this network has the "
+            f"code; set the relay that the game uses (in the game's settings, or in {names.RELAY_VARIABLE}), or "
+            "ask for a ticket"
+        ) from None
+
+
+async def _ticket_from_anywhere(
+    slot: bytes, letters: str, bind: str, relays: Sequence[RelayName], transport: Transport, world: Surroundings
+) -> str:
+    """Look up an internet code on the relays and, unless they succeed quickly, on the LAN."""
+    ticket: str | None = None
+    failure: Unreachable | None = None
+
+    async def from_relay() -> None:
+        nonlocal ticket, failure
+        try:
+            text, relay = await ticket_by_relay(slot, letters, relays, transport, world)
+        except Unreachable as error:
+            failure = error
+        else:
+            # The game may know the relay by a name that works only in the game's own network.
+            ticket = Ticket.parse(text).with_relay(relay).text()
+            nursery.cancel_scope.cancel()
+
+    async def from_lan() -> None:
+        nonlocal ticket
+        # The relay goes first, because a search on the LAN is a wrong guess for every other game there.
+        await trio.sleep(LAN_DELAY_S)
+        with suppress(Unreachable, PortInUse):
+            ticket = await _ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
+            nursery.cancel_scope.cancel()
+
+    async with open_unwrapping_nursery() as nursery:
+        nursery.start_soon(from_relay)
+        nursery.start_soon(from_lan)
+    if ticket is None:
+        assert failure is not None
+        raise failure
+    return ticket
+
+
+async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_s: float = math.inf) -> str:
+    """Look up a code on the LAN. Give up after `search_s` seconds if no game there has offered any code."""
     from failover.net.lan.short_code_client import CodeClient  # noqa: PLC0415
 
     rendezvous = world.open_rendezvous(bind, hears_calls=False)
     seeker = CodeClient(
         code=letters, entropy=world.entropy, transmit=rendezvous.send, call=rendezvous.call, now=world.clock()
     )
+    search_until = world.clock() + search_s
     try:
         while seeker.ticket is None and world.clock() < seeker.over_at:
+            if not seeker.server_count and world.clock() >= search_until:
+                break
             seeker.tick(world.clock())
             with trio.move_on_after(max(0.0, seeker.deadline - world.clock())):
                 await rendezvous.wait_readable()
@@ -121,7 +204,7 @@ async def ticket_by_code(code: str, *, bind: str = "0.0.0.0", surroundings: Surr
     raise Unreachable(
         "no game on this network has this short code; check that both computers are on the same network "
         "and can exchange UDP, or ask for a new code (if this computer runs a stateful firewall, ask for "
-        "a ticket instead)"
+        "a ticket instead); a game in another home needs a relay, which gives it a code of 12 characters"
     )
 
 

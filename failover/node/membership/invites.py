@@ -9,7 +9,7 @@ import trio
 
 from failover.errors import OutcomeUnknown, Refused, UsageError
 from failover.net.crypto.handshake import INVITE_ID_SIZE
-from failover.net.tickets import Ticket
+from failover.net.tickets import INVITE_SECRET_SIZE, Ticket
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.requests.client import RequestClient
@@ -17,8 +17,6 @@ from failover.node.requests.reads import ReadBarriers
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import LIFETIME_MAX_S, USES_MAX, OpenInvite, OpenInviteFor
-
-INVITE_SECRET_SIZE = 32
 
 
 @ki_protected
@@ -39,8 +37,8 @@ class Invites:
         self._directory = directory
         self._own_address = own_address
 
-    async def open(self, uses: int, expires_s: float) -> str:
-        """Open an invite and return its ticket. See `Member.invite`."""
+    async def open(self, uses: int, expires_s: float, secret: bytes | None = None) -> str:
+        """Open an invite, with a random secret by default, and return its ticket. See `Member.invite`."""
         if not isinstance(uses, int) or not 1 <= uses <= USES_MAX:
             raise UsageError(f"uses must be an integer from 1 to {USES_MAX}, got {uses!r}")
         if expires_s and not (isinstance(expires_s, SupportsFloat) and 0 < expires_s <= LIFETIME_MAX_S):
@@ -48,7 +46,7 @@ class Invites:
         await self._own_address.wait_for_port_mapping()
         entropy = self._context.surroundings.entropy
         lifetime_s = max(1, math.ceil(expires_s)) if expires_s else 0
-        asked = OpenInviteFor(entropy(INVITE_ID_SIZE), entropy(INVITE_SECRET_SIZE), uses, lifetime_s)
+        asked = OpenInviteFor(entropy(INVITE_ID_SIZE), secret or entropy(INVITE_SECRET_SIZE), uses, lifetime_s)
         invite = await self._ask(asked)
         with trio.move_on_after(self._context.settings.request_timeout_s) as in_time:
             # Catch up with the log before building the ticket. The ticket lists other members as contacts, and
@@ -65,7 +63,9 @@ class Invites:
 
     def ticket(self, invite: OpenInvite) -> Ticket:
         """Build a ticket for an invite from the current members and addresses."""
-        return self._directory.ticket(invite, self._own_address.info())
+        ticket = self._directory.ticket(invite, self._own_address.info())
+        relay = self._context.loop.engine.with_peers(lambda peers, _: peers.relay_server)
+        return ticket if relay is None else ticket.with_relay(relay.name)
 
     async def _ask(self, asked: OpenInviteFor) -> OpenInvite:
         """Ask the host to open the invite, and return the invite.
