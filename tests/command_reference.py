@@ -15,13 +15,14 @@ INTRODUCTION = (
     " ([Run a service](../how-to/run-a-service.md)). For games: `sidecar`"
     " ([Use it from any language](../how-to/use-from-any-language.md)), `witness`"
     " ([Run a witness](../how-to/witness.md)), `relay` ([Run a relay](../how-to/run-a-relay.md))."
-    " For debugging: `inspect`, `ticket`, `decode`"
+    " For debugging: `doctor` ([Check the network](../how-to/troubleshoot-a-game.md#check-the-network)),"
+    " `inspect`, `ticket`, `decode`"
     " ([Inspect traffic](../how-to/look-inside.md)). Hexhold has [its own commands](demo-game.md).",
     "The service commands and `sidecar` need the `service` extra: `pip install 'PATH/TO/failover[service]'`.",
 )
 STATUSES = {
     "0": "Success. A long-running command also exits with 0 after it hands over on SIGTERM or Ctrl+C.",
-    "1": "Failure. One line on standard error gives the cause and the remedy.",
+    "1": "Failure. One line on standard error gives the cause and the remedy; `doctor` prints its report instead.",
     "2": "Invalid usage. The message shows the correct usage.",
 }
 VARIABLES = {

@@ -22,6 +22,7 @@ COMMANDS_BY_MODULE = {
     "witness": ("witness",),
     "relay": ("relay",),
     "inspect_storage": ("inspect",),
+    "doctor": ("doctor",),
     "ticket": ("ticket",),
     "decode": ("decode",),
 }

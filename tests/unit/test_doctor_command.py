@@ -1,0 +1,101 @@
+"""How `failover doctor` interprets its measurements. tests/lab/test_doctor.py takes real ones."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+from click.testing import CliRunner
+
+from failover.cli.doctor_checks import Findings, Sighting
+from failover.cli.doctor_report import Grade, Nat, advice, is_double_nat, lines, nat_of
+from failover.cli.main import main
+from failover.net.addresses import Address
+from failover.net.port_mapping.protocol import Mapping, MappingFailed, NoPublicAddress, NotBehindNat
+from failover.net.relay.names import parse
+from failover.net.sockets import UdpTransport
+from failover.node.discovery.relay_lookup import RelayProbe
+
+LOCAL, PUBLIC = "192.168.1.10", "11.22.1.1"
+A, A_OTHER_PORT, B = Address("11.22.2.1", 7790), Address("11.22.2.1", 7791), Address("11.22.3.1", 7790)
+MAPPED = Mapping(Address(PUBLIC, 7777), 120, "UPnP")
+REFUSED = MappingFailed("the router refused", "ask its owner")
+
+
+def findings(*seen: tuple[int, Address, int], mapping=REFUSED, ip: str = PUBLIC, **others) -> Findings:
+    """Build findings from (local port, relay, public port) triples."""
+    sightings = [Sighting(local, relay, Address(ip, public)) for local, relay, public in seen]
+    relays = {parse(f"key@{each.relay}"): RelayProbe("", each.public, 0.02) for each in sightings}
+    return Findings(7777, (LOCAL,), relays=relays, sightings=sightings, mapping=mapping, **others)
+
+
+@pytest.mark.parametrize(
+    ("found", "nat"),
+    [
+        (findings(), Nat.UNKNOWN),
+        (findings(mapping=NotBehindNat("public")), Nat.NONE),
+        (findings((1, A, 1), ip=LOCAL), Nat.NONE),
+        (findings((1, A, 1), mapping=NotBehindNat("a public range, used behind a NAT")), Nat.PROBABLY_CONE),
+        (findings((1, A, 1), (2, A, 2), (3, A, 9)), Nat.PROBABLY_CONE),
+        (findings((1, A, 1), (2, A, 8), (3, A, 9)), Nat.PROBABLY_SYMMETRIC),
+        (findings((1, A, 8), (1, B, 8)), Nat.CONE),
+        (findings((1, A, 1), (1, B, 9)), Nat.SYMMETRIC),
+        (findings((1, A, 8), (1, A_OTHER_PORT, 8)), Nat.PROBABLY_CONE),
+        (findings((1, A, 8), (2, B, 9)), Nat.PROBABLY_SYMMETRIC),
+    ],
+)
+def test_the_nat_type_claims_no_more_than_the_evidence_shows(found, nat):
+    assert nat_of(found) is nat
+
+
+@pytest.mark.parametrize(
+    ("found", "expected"),
+    [
+        (findings(mapping=MAPPED), False),
+        (findings((1, A, 1), mapping=MAPPED), False),
+        (findings((1, A, 1), mapping=MAPPED, ip="11.22.9.9"), True),
+        (findings(mapping=NoPublicAddress("100.64.0.7")), True),
+        (findings(mapping=NoPublicAddress(None)), False),
+        (findings((1, A, 1), mapping=NoPublicAddress(None)), True),
+    ],
+)
+def test_a_double_nat_is_told_apart_from_a_router_that_may_be_offline(found, expected):
+    assert is_double_nat(found) is expected
+    assert ("double NAT" in lines(found)[3].text) is expected
+
+
+@pytest.mark.parametrize(
+    ("found", "expected"),
+    [
+        (findings(), "If you can, ask its owner. Otherwise use a relay"),
+        (findings(mapping=MappingFailed("nonsense")), "this computer. Use a relay"),
+        (findings(mapping=MAPPED), "turn on port mapping in the game, then invite"),
+        (findings(mapping=NotBehindNat("public")), "reach this computer directly"),
+        (findings(mapping=NoPublicAddress("100.64.0.7")), "Forwarding a port on it will not help"),
+        (findings(mapping=NoPublicAddress(None)), "check that your router is online"),
+        (findings((1, A, 1)), f"use the relay {A} in the game."),
+        (findings((1, A, 9), mapping=MAPPED), "To avoid that, turn on port mapping"),
+    ],
+)
+def test_a_limitation_of_the_router_gets_advice_but_is_no_failure(found, expected):
+    assert expected in advice(found)[1]
+    assert Grade.FAIL not in [line.grade for line in lines(found)]
+
+
+def test_a_test_mapping_that_could_not_be_removed_is_reported():
+    assert "remains for 120 s" in lines(findings(mapping=MAPPED, is_mapping_removed=False))[-1].text
+
+
+def test_a_port_that_is_in_use_fails_and_skips_the_other_checks(monkeypatch):
+    monkeypatch.delenv("FAILOVER_RELAY", raising=False)
+    with closing(UdpTransport()) as taken:
+        result = CliRunner().invoke(main, ["doctor", "--port", str(taken.address.port)])
+    assert result.exit_code == 1
+    assert [line[:4] for line in result.output.splitlines()[:5]] == ["FAIL", *["skip"] * 4]
+    assert f"Close the program that uses port {taken.address.port}" in result.output
+
+
+def test_an_invalid_relay_is_a_usage_error_that_does_not_reveal_the_key():
+    result = CliRunner().invoke(main, ["doctor"], env={"FAILOVER_RELAY": "hunter2@relay.example.org:0"})
+    assert result.exit_code == 2
+    assert "FAILOVER_RELAY: " in result.output and "hunter2" not in result.output
