@@ -113,6 +113,14 @@ class Member(Generic[View]):
         """
         return self._parts.presence.members
 
+    @property
+    def failures_survived(self) -> int:
+        """How many members can crash at once without stopping the game. Warn the players if this stays at 0.
+
+        This is `Status.failures_survived`, updated four times a second. It is cheap enough to read in every frame.
+        """
+        return self._parts.links.failures_survived
+
     def status(self) -> Status:
         """Return an immutable report on this member's status and on what it knows about the other members."""
         from failover.node.status import status_of  # noqa: PLC0415  # deferred for a faster startup

@@ -215,6 +215,11 @@ class MemberThread(Generic[View]):
         return self._member.members
 
     @property
+    def failures_survived(self) -> int:
+        """How many members can crash at once without stopping the game. See `Member.failures_survived`."""
+        return self._member.failures_survived
+
+    @property
     def epoch(self) -> Epoch | None:
         """The current `Epoch` if this member is the host, or else None.
 

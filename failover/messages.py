@@ -320,6 +320,25 @@ class ShortCodeState:
     is_closed: bool
 
 
+@immutable
+class LinkReport:
+    """Lists the connected members that the sender does not reach directly. The three sets are disjoint.
+
+    A member sends this message to all others when its paths change, and repeats it while any set is not empty.
+    """
+
+    number: int
+    """The report's sequence number, which starts at 1 in each of the sender's processes."""
+    via_server: frozenset[MemberId]
+    """The members that the sender reaches through the relay server."""
+    via_member: frozenset[MemberId]
+    """The members that the sender reaches through another member."""
+    unreachable: frozenset[MemberId]
+    """The members that are connected to the cluster, but to which the sender has no working path."""
+    has_relay_server: bool
+    """Whether the sender is registered with the relay server. Always False if none of its paths is relayed."""
+
+
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAccepted, JoinRefused, JoinPending, Lineage, JoinAsWitness}
 )
@@ -346,5 +365,6 @@ WIRE = Codec(
         80: PresenceReport,
         81: PresenceAck,
         82: ShortCodeState,
+        83: LinkReport,
     }
 )

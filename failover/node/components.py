@@ -24,6 +24,7 @@ from failover.node.hosting.server_runner import Serve, ServerRunner
 from failover.node.membership.invites import Invites
 from failover.node.membership.join_approval import JoinApproval
 from failover.node.membership.joiners import Joiners
+from failover.node.membership.link_monitor import LinkMonitor
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import Presence
@@ -107,6 +108,7 @@ class Components:
         self.own_address = OwnAddress(context, startup, real, self.requests)
         self.joiners = Joiners(context, self.requests)
         self.presence = Presence(context)
+        self.links = LinkMonitor(context, self.presence)
         self.directory.is_present = self._is_present
         self.lan_search = self._lan_search()
 

@@ -18,6 +18,7 @@ from failover.messages import (
     JoinRequest,
     KeyedAsk,
     Lineage,
+    LinkReport,
     PresenceAck,
     PresenceReport,
     ShortCodeState,
@@ -58,6 +59,7 @@ class Dispatcher:
         if before is None or view.membership is not before.membership:
             parts.directory.sync()
         parts.presence.on_view(view)
+        parts.links.count_failures_survived()
 
     def on_effects(self, effects: Effects, received_snapshot: object) -> None:
         """Act on the Raft core's output: apply entries, handle snapshots and reads, and start or stop hosting."""
@@ -85,6 +87,10 @@ class Dispatcher:
             parts.server.begin(effects.become_host)
         if effects.reads:
             parts.reads.on_confirmed(effects.reads)
+
+    def on_member_restarted(self, member: MemberId) -> None:
+        """Discard what is known about the links of the member's previous process."""
+        self._components.links.on_member_restarted(member)
 
     def after_iteration(self) -> None:
         """If this member is the host, start any queued membership change that is no longer blocked."""
@@ -149,7 +155,7 @@ class Dispatcher:
 
     # --- routing messages ---
 
-    def on_message(self, sender: MemberId, message: object) -> None:
+    def on_message(self, sender: MemberId, message: object) -> None:  # noqa: PLR0912  # one case for each kind
         """Route a non-Raft message to the component that handles it. The sender may be this member itself."""
         parts = self._components
         match message:
@@ -175,6 +181,8 @@ class Dispatcher:
                 parts.directory.on_peer_list(message.members)
             case PresenceReport() | PresenceAck():
                 parts.presence.on_message(sender, message)
+            case LinkReport():
+                parts.links.on_report(sender, message)
             case ShortCodeState():
                 parts.short_codes.on_state(sender, message)
 

@@ -164,7 +164,7 @@ class Node:
         parts, others = self.parts, self.parts.directory
         async with trio.open_nursery() as nursery:
             nursery.start_soon(parts.server.watch)
-            nursery.start_soon(parts.presence.run)
+            nursery.start_soon(parts.presence.run, parts.links.poll)
             nursery.start_soon(parts.fitness.run)
             nursery.start_soon(run_watchdog, parts.context, parts.transport.real)
             nursery.start_soon(parts.own_address.keep_published)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
@@ -12,7 +12,7 @@ from failover.node.components import Components
 from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host_changes import Change
 from failover.raft.membership import Membership
-from failover.raft.status import CoreStatus, CoreView, Role
+from failover.raft.status import CoreStatus, CoreView
 from failover.state.log_records import Versions
 
 
@@ -99,13 +99,16 @@ class Status:
 
     These members are still on an earlier branch (generation) of the history. Each of them is allowed to rejoin.
     """
-    failures_survived: int | None
-    """How many reachable voters can fail at once without the cluster losing its quorum.
+    failures_survived: int
+    """How many members can fail at once, in the worst case, and leave the others able to elect a host.
 
-    A negative value means that the quorum is already lost. The value may dip for a few milliseconds while the set
-    of voters changes, because the old set and the new set each need a majority.
+    The value accounts for the paths between the members. It is 0 if the other voters reach each other only through
+    one member, even if that member is not a voter. A negative value means that the quorum is already lost. The
+    value may dip for a few milliseconds while the set of voters changes, because the old set and the new set each
+    need a majority.
 
-    Only the leader is in contact with every member, so the value is None on all other members.
+    Members other than the host learn of a failure after `Settings.disconnect_after_s`. A path that breaks between
+    two such members can go unnoticed for about 20 seconds.
     """
     next_hosts: tuple[MemberId, ...]
     """The voters in the order in which they would try to take over if the host failed now.
@@ -152,10 +155,6 @@ class Status:
         return self.trouble
 
 
-CONNECTED_S = 2.0
-"""A member counts as connected for this many seconds after its last valid datagram."""
-
-
 def status_of(components: Components, epoch: Epoch | None) -> Status:
     """Return this member's status.
 
@@ -163,9 +162,6 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
     """
     view, core = components.engine.with_core(lambda core, now: (core.view(), core.status(now)))
     cluster_info = components.replica.cluster_info
-    # Compute `failures_survived` for the previous Raft membership too, and report the lower result. If this leader
-    # failed now, the other members might still be using the previous membership.
-    reachable = _reachable(components, view.members) if view.role is Role.LEADER else None
     return Status(
         member=components.context.me,
         name=components.startup.info.name,
@@ -182,7 +178,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
         digest=components.replica.cached_digest(),
         members=members_of(components, view, core),
         left_behind=tuple(cluster_info.former) if cluster_info else (),
-        failures_survived=None if reachable is None else min(m.survivable(reachable) for m in view.memberships),
+        failures_survived=components.links.count_failures_survived(),
         next_hosts=core.next_hosts,
         promise_ms=core.promise_s * 1_000,
         timeline=tuple(components.host_changes.timeline),
@@ -199,7 +195,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
 def members_of(components: Components, view: CoreView, core: CoreStatus) -> tuple[MemberStatus, ...]:
     """Return the status of each active member, as this member sees it."""
     active = components.context.active_members()
-    links, reachable = components.engine.with_peers(Peers.links), _reachable(components, active)
+    links, reachable = components.engine.with_peers(Peers.links), components.links.heard_from(active)
     return tuple(
         MemberStatus(
             member=member,
@@ -215,15 +211,6 @@ def members_of(components: Components, view: CoreView, core: CoreStatus) -> tupl
         )
         for member, info in sorted(active.items())
     )
-
-
-def _reachable(components: Components, members: Iterable[MemberId]) -> set[MemberId]:
-    def find(peers: Peers, now: float) -> set[MemberId]:
-        return {
-            m for m in members if (heard := peers.last_received_at(m)) is not None and now - heard < CONNECTED_S
-        }
-
-    return components.engine.with_peers(find) | {components.context.me}
 
 
 def _votes(member: MemberId, membership: Membership | None) -> bool:

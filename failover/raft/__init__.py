@@ -7,6 +7,7 @@ Code outside this package calls `core.Core`, and may use the value types in thes
     status.py          immutable descriptions of the core's state
     messages.py        log entries, and the messages between members
     membership.py      voters, learners and witnesses (quorum.py has the arithmetic)
+    connectivity.py    which members reach each other, and how many failures the voters survive
     timing.py          configurable timeouts and limits
 
 The remaining modules are private:

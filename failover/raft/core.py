@@ -26,6 +26,7 @@ from typing import assert_never
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.candidate import CandidateRole
+from failover.raft.connectivity import Connectivity
 from failover.raft.effects import Effects, HardState, SnapshotMeta, StopReason
 from failover.raft.election import Election, Stage
 from failover.raft.follower import FollowerRole
@@ -377,6 +378,10 @@ class Core:
     def set_fitness(self, hint: int) -> None:
         """Set how fit this member is to host, from 1 to 255 with higher being fitter, or 0 for unknown."""
         self._state.policy.fitness.set_hint(hint)
+
+    def set_connectivity(self, connectivity: Connectivity) -> None:
+        """Set which members reach each other. A leader uses this only to select the voters."""
+        self._state.policy.connectivity = connectivity
 
     def deprioritize(self, until: float) -> None:
         """Let every other voter campaign before this member, until the given time."""

@@ -75,6 +75,12 @@ class Link:
         running = self._running
         return running is not None and running[0].is_host
 
+    @property
+    def failures_survived(self) -> int:
+        """The member's `failures_survived`, or 0 if that is negative or no member is running."""
+        running = self._running
+        return max(0, running[0].failures_survived) if running is not None else 0
+
     def send(self, call: Call) -> None:
         """Queue a call."""
         with self._lock:

@@ -127,6 +127,15 @@ class Room(Generic[View]):
         return self._link.is_host
 
     @property
+    def failures_survived(self) -> int:
+        """How many computers can crash or lose their connection at once without pausing the game.
+
+        The value is 0 with fewer than three computers, and when one computer is the only link between the others.
+        It can be 0 for a few seconds after a player joins or leaves, so warn the players only if it stays there.
+        """
+        return self._link.failures_survived
+
+    @property
     def is_paused(self) -> bool:
         """Whether the room is waiting for missing players; see `Paused`."""
         return self._link.paused is not None

@@ -31,7 +31,7 @@ TIMES = {
     "Transfer": ("expires_at", "release_at", "to_any_at", "retransmit_at"),
     "FailedTransfers": ("_until",),
     "DiskTimeout": ("_backed_off_at",),
-    "LeaderPolicy": ("elected_at", "review_at", "_announced_at", "_rests_until", "_committed_at"),
+    "LeaderPolicy": ("elected_at", "review_at", "_announced_at", "_regrows_at", "_rests_until", "_committed_at"),
     "Debounce": ("_since",),
     "Replication": ("notice_at",),
     "Progress": (

@@ -15,7 +15,7 @@ from failover.testing.simulation.trial import ClusterTrial, TrialResult
 from tests.tiers import long
 
 ROOT = Path(__file__).parents[2]
-SEEDS = (*range(11), 15, 16)
+SEEDS = (*range(11), 15, 16, 61)
 """Seeds that together cover all of `EXERCISED`. Use `python -m tests.simulation` to find new ones."""
 PER_TEST = 2
 SHORT_S = 8.0

@@ -11,8 +11,17 @@ from failover.raft.timing import Timing
 
 LIBRARY = Path(__file__).parents[2] / "failover"
 SOURCES = sorted(path.relative_to(LIBRARY).as_posix() for path in LIBRARY.rglob("*.py"))
-PUBLIC = {"core", "effects", "membership", "messages", "status", "timing"}
-POLICY_MAY_IMPORT = {"estimators", "membership", "messages", "policy", "progress", "quorum", "timing"}
+PUBLIC = {"connectivity", "core", "effects", "membership", "messages", "status", "timing"}
+POLICY_MAY_IMPORT = {
+    "connectivity",
+    "estimators",
+    "membership",
+    "messages",
+    "policy",
+    "progress",
+    "quorum",
+    "timing",
+}
 ENGINE = "node/runtime/engine.py"
 WHITE_BOX = "testing/simulation/"
 """The simulator's checkers inspect private tables to verify their bounds."""

@@ -21,6 +21,7 @@ to expect traffic, and a new leader leaves a member out of its reports until it 
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -105,8 +106,8 @@ class Presence:
             self._cache = sources, members
         return members
 
-    async def run(self) -> NoReturn:
-        """Check for timeouts, and retransmit unacknowledged messages."""
+    async def run(self, after_poll: Callable[[], None]) -> NoReturn:
+        """Check for timeouts, retransmit unacknowledged messages, and call `after_poll`, four times a second."""
         while True:
             await trio.sleep(POLL_INTERVAL_S)
             self._update()
@@ -115,6 +116,7 @@ class Presence:
                 self._send_reports()
             elif self._report is None and now >= self._subscribe_at:
                 self._subscribe(now)
+            after_poll()
 
     # --- inputs ---
 

@@ -83,6 +83,9 @@ class Listener(Protocol):
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
         """Handle a message from a joiner, or from a member on another branch of the cluster's history."""
 
+    def on_member_restarted(self, member: MemberId) -> None:
+        """Handle the first connection to a new process of `member`."""
+
     def after_iteration(self) -> None:
         """Resume any work that was waiting for the Raft core.
 
@@ -358,6 +361,7 @@ class Engine:
                 self.counters["exit: not from the current host"] += 1
         for member in _drain(peers.restarted):
             core.on_member_restarted(member)
+            self.defer("message: inbox full", self.listener.on_member_restarted, member)
 
     def _flush(self, now: float, received_snapshot: object = None) -> None:
         deadline = self._core.idle_deadline(now)

@@ -11,6 +11,7 @@ import math
 from collections.abc import Collection, Mapping
 
 from failover.ids import LogIndex, MemberId, immutable
+from failover.raft.connectivity import FULLY_CONNECTED
 from failover.raft.log import LogReader
 from failover.raft.membership import Membership
 from failover.raft.messages import Ranked
@@ -35,6 +36,16 @@ A learner that has missed more may have shut down.
 """
 LATE_LEARNER_S = 0.25
 """How long to delay demoting a closing voter while a learner that could replace it has not responded yet."""
+CONNECTIVITY_DWELL_S = 5.0
+"""How long other voters must stay better connected before they replace healthy voters.
+
+This is longer than a Wi-Fi stall, and than the time that a new member needs for hole punching.
+"""
+REGROW_AFTER_S = 30.0
+"""How long the number of voters stays reduced after the reason, a missing link, was last seen.
+
+Without this delay, a link that comes and goes would make the cluster alternate between three and five voters.
+"""
 ANNOUNCE_CHANGE_S = 0.5
 ANNOUNCE_AGAIN_S = 5.0
 """Seconds between announcements of the members' ranking, while the ranking stays the same.
@@ -44,10 +55,11 @@ After a change, the shorter interval `ANNOUNCE_CHANGE_S` applies.
 
 
 class PolicyState:
-    """The fitness ranking and the adaptive timeouts, which a member keeps from one term to the next."""
+    """The fitness ranking, the connectivity and the adaptive timeouts, which outlast a term."""
 
     def __init__(self, timing: Timing) -> None:
         self.fitness = Fitness()
+        self.connectivity = FULLY_CONNECTED
         self.promise_length = PromiseLength(timing)
         self.failed_transfers = FailedTransfers()
         self.disk_timeout = DiskTimeout(timing.write_stall_s)
@@ -93,6 +105,9 @@ class LeaderPolicy:
         self._announced_at = -math.inf
         self._has_ranking_changed = False
         self._swap, self._fitter, self._late_learner = Debounce(), Debounce(), Debounce()
+        self._better_connected = Debounce()
+        self._regrows_at = -math.inf
+        """The time before which the voters must not grow beyond three. See `REGROW_AFTER_S`."""
         self._rests_until = now + state.fitter_rest_s
         self._commit_index: LogIndex | None = None
         self._committed_at = now
@@ -162,11 +177,46 @@ class LeaderPolicy:
         voters = voter_selection.voters_wanted(
             membership, me=me, health=health, swap=swap if is_lasting else None, kept=timing.voters_kept
         )
+        voters = self._apply_connectivity(membership, health, voters, now)
         is_early = voters is not None and voter_selection.overlooks_late_learner(membership, voters, health)
         if self._late_learner.update(is_early or None, now) < LATE_LEARNER_S and is_early:
             self.retry_soon(now)
             return None
         return voters
+
+    def _apply_connectivity(
+        self,
+        membership: Membership,
+        health: Mapping[MemberId, MemberHealth],
+        wanted: frozenset[MemberId] | None,
+        now: float,
+    ) -> frozenset[MemberId] | None:
+        """Adjust the `wanted` voters to the paths between the members, with hysteresis."""
+        timing = self._timing
+        heard_since = now - timing.voter_grace_s
+        best = voter_selection.best_connected(
+            membership,
+            wanted,
+            me=self._me,
+            health=health,
+            connectivity=self._state.connectivity,
+            relays=[
+                m for m, each in self._progress.items() if each.heard_at > heard_since and not each.is_leaving
+            ],
+            kept=timing.voters_kept,
+        )
+        is_override = best is not None and best != wanted
+        is_lasting = self._better_connected.update(is_override or None, now) >= CONNECTIVITY_DWELL_S
+        size = len(membership.voters)
+        if size < 3 or any(health[voter].is_absent for voter in membership.voters):
+            return best  # filling a vacancy must not wait
+        if is_override and not is_lasting:
+            return None
+        is_reduced = best is not None and len(best) < size and is_override
+        is_kept_small = best is None and wanted is not None and len(wanted) > size and now < self._regrows_at
+        if is_reduced or is_kept_small:
+            self._regrows_at = now + REGROW_AFTER_S
+        return None if best is not None and len(best) > size and now < self._regrows_at else best
 
     def _fitter_host(
         self, membership: Membership, health: Mapping[MemberId, MemberHealth], now: float

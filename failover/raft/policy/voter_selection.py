@@ -10,13 +10,18 @@
 If p of n voters are available, the cluster can survive `p - majority(n)` more failures. This module never
 recommends a change that lowers that number. Every change also improves the result of `_score`, so the voters
 cannot keep changing forever.
+
+The rules above, in `voters_wanted`, assume that all members reach each other. `best_connected` then checks their
+result against the actual paths, and overrides it only if another set of voters survives more failures.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from itertools import combinations
 
 from failover.ids import MemberId
+from failover.raft.connectivity import FULLY_CONNECTED, Connectivity, failures_survived
 from failover.raft.membership import Membership
 from failover.raft.messages import UNKNOWN_HINT
 from failover.raft.policy.ranking import MemberHealth
@@ -28,6 +33,8 @@ VOTERS_MAX = 5
 More voters would slow down every commit. They would help only if three or more voters failed at once, which is
 rare in games.
 """
+LEARNERS_CONSIDERED = 4
+"""How many of the best-connected learners `best_connected` considers. This limits it to about 100 voter sets."""
 Swap = tuple[MemberId, MemberId]
 """A voter, and the learner that replaces it."""
 Health = Mapping[MemberId, MemberHealth]
@@ -47,8 +54,7 @@ def voters_wanted(
     """
     if membership.is_joint or _should_defer_to_player(membership, me, health):
         return None
-    present = {voter for voter in membership.voters if voter == me or not health[voter].is_absent}
-    spare = {each for each in membership.learners if health[each].is_steady and not health[each].is_absent}
+    present, spare = _eligible(membership, me, health)
     available = _by_preference(present | spare, present, me, health)
     size = _voter_count(available, health, at_most=max(VOTERS_MAX, len(present)))
     wanted = frozenset(available[:size])
@@ -67,6 +73,58 @@ def voters_wanted(
     if swap is not None and swap[0] in present - {me} and swap[1] in spare:
         return (membership.voters - {swap[0]}) | {swap[1]}
     return None
+
+
+def best_connected(
+    membership: Membership,
+    wanted: frozenset[MemberId] | None,
+    *,
+    me: MemberId,
+    health: Health,
+    connectivity: Connectivity,
+    relays: Collection[MemberId],
+    kept: int = 1,
+) -> frozenset[MemberId] | None:
+    """Return `wanted`, unless another set of voters survives more failures over the actual paths.
+
+    The other set can be smaller. If two of five members reach the rest only through the leader, five voters do not
+    survive the leader's failure, but the three well-connected members do.
+
+    Args:
+        membership: the membership in force.
+        wanted: the result of `voters_wanted`. None stands for the current voters, here and in the return value.
+        me: the leader, which stays a voter.
+        health: the health of every member, including the leader.
+        connectivity: the links that are not direct.
+        relays: the members that are running and can relay traffic, whether or not they are fit to vote.
+        kept: `Timing.voters_kept`. The voters are not reduced below this number.
+    """
+    if connectivity == FULLY_CONNECTED or membership.is_joint or _should_defer_to_player(membership, me, health):
+        return wanted
+    present, spare = _eligible(membership, me, health)
+    available = present | spare
+    running = frozenset(available).union(membership.learners.intersection(relays))
+
+    def survived(voters: frozenset[MemberId], links: Connectivity = connectivity) -> int:
+        return failures_survived(Membership(voters, witnesses=voters & membership.witnesses), running, links)
+
+    def score(voters: frozenset[MemberId]) -> tuple[int, ...]:
+        leaving, *others = _score(voters, available, health)
+        return leaving, survived(voters), *others
+
+    usual = wanted or membership.voters
+    if survived(usual) == survived(usual, FULLY_CONNECTED):
+        return wanted
+    learners = _by_preference(spare, present, me, health)
+    learners.sort(key=lambda learner: -sum(connectivity.needs_no_member(learner, each) for each in available))
+    pool = _by_preference([*(present - {me}), *learners[:LEARNERS_CONSIDERED]], present, me, health)
+    sizes = [size for size in range(3, VOTERS_MAX + 1, 2) if size >= min(kept, len(membership.voters))]
+    others = [frozenset((me, *chosen)) for size in sizes for chosen in combinations(pool, size - 1)]
+    others = [each for each in others if each - membership.witnesses and survived(each) > survived(usual)]
+    others.sort(key=lambda voters: len(voters - membership.voters))
+    # Of several sets with the same score, `max` returns the first, which is the smallest change.
+    best = max([usual, membership.voters, *others], key=score)
+    return None if best == membership.voters else best
 
 
 def overlooks_late_learner(membership: Membership, voters: Collection[MemberId], health: Health) -> bool:
@@ -104,6 +162,13 @@ def fitter_host(membership: Membership, *, me: MemberId, health: Health, margin:
     if membership.is_joint or best is None or mine == UNKNOWN_HINT or best.hint < mine + margin:
         return None
     return best.member
+
+
+def _eligible(membership: Membership, me: MemberId, health: Health) -> tuple[set[MemberId], set[MemberId]]:
+    """Return the voters that can stay voters, and the learners that can be promoted."""
+    present = {voter for voter in membership.voters if voter == me or not health[voter].is_absent}
+    spare = {each for each in membership.learners if health[each].is_steady and not health[each].is_absent}
+    return present, spare
 
 
 def _comparable(members: Iterable[MemberId], health: Health) -> list[MemberHealth]:

@@ -47,9 +47,8 @@ class _MemberCollector(Collector):
         }
         for name, (description, value) in gauges.items():
             yield GaugeMetricFamily(f"failover_{name}", description, float(value))
-        if status.failures_survived is not None:
-            description = "Number of voters that can fail without losing the quorum; reported only by the host"
-            yield GaugeMetricFamily("failover_failures_survived", description, status.failures_survived)
+        description = "Number of members that can fail at once without losing the quorum"
+        yield GaugeMetricFamily("failover_failures_survived", description, status.failures_survived)
         trips = GaugeMetricFamily(
             "failover_round_trip_seconds", "Round-trip time to each member", labels=("member",)
         )

@@ -40,6 +40,7 @@ def tables(node: Components) -> dict[str, tuple[int, int]]:
         "events": (len(node.context.events._events), EVENTS_MAX + SLACK),
         "digests": (len(node.divergence._digests), DIGESTS_KEPT),
         "digests reported by peers": (len(node.divergence._reported), DIGESTS_KEPT),
+        "link reports": (len(node.links._received), members + SLACK),
         "inbox": (len(context.inbox), INBOX_MAX + SLACK),
         "channels": (
             len(context.channels),

@@ -71,12 +71,13 @@ class Air:
     """An in-memory datagram network with fake addresses.
 
     `loss` and `doubled` are the probabilities that a datagram is dropped or duplicated. To disconnect an address,
-    add it to `cut`.
+    add it to `cut`. To block only the traffic between two addresses, add the pair to `blocked`.
     """
 
     def __init__(self, loss: float = 0.0, doubled: float = 0.0) -> None:
         self.loss, self.doubled = loss, doubled
         self.cut: set[Address] = set()
+        self.blocked: set[frozenset[Address]] = set()
         self.kind = AirTransport
         self.carried = 0
         self._rng = random.Random(1)
@@ -101,6 +102,8 @@ class Air:
         assert len(data) <= 1200
         end = self._ends.get(target)
         if end is None or {source, target} & self.cut or self._rng.random() < self.loss:
+            return
+        if self.blocked and frozenset((source, target)) in self.blocked:
             return
         for _ in range(1 + (self._rng.random() < self.doubled)):
             self.carried += 1

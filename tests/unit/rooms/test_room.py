@@ -123,6 +123,15 @@ async def party(nursery, rooms_folder):
         await laptop.close()
 
 
+async def test_every_player_knows_whether_a_crash_would_pause_the_game(party):
+    ada, ben, cyn = laptops = await party.lobby()
+    assert [each.room.failures_survived for each in laptops] == [1, 1, 1]
+    party.air.blocked.add(frozenset((ben.transport.address, cyn.transport.address)))
+    await until(lambda: all(each.room.failures_survived == 0 for each in laptops))
+    await ada.close()
+    assert ada.room.failures_survived == 0
+
+
 async def test_players_get_ready_play_and_have_a_rematch(party):
     ada, ben = await party.lobby(names=["Ada", "Ben"])
     assert (ben.room.phase, ben.room.view, ben.room.seat, ben.room.is_owner) == ("lobby", None, 1, False)
