@@ -15,6 +15,7 @@ from failover.net.crypto.cookies import TYPE_COOKIE
 from failover.net.datagram import DATAGRAM_SIZE_MAX, HEADER_SIZE, TAG_SIZE, TYPE_DATA, TYPE_EXIT_NOTICE, VERSION
 from failover.net.diagnostics.keylog import KeyRing
 from failover.net.diagnostics.tapped_transport import TYPE_OPENED
+from failover.net.relay import protocol as relay
 from failover.net.secrets import Secrets
 
 Description = dict[str, Any]
@@ -23,6 +24,13 @@ _UNSEALED = {
     handshake.TYPE_RESPONSE: ("RESPONSE", {"sender_index": 4, "receiver_index": 8}),
     TYPE_COOKIE: ("COOKIE", {"receiver_index": 4}),
     TYPE_EXIT_NOTICE: ("EXIT", {}),
+    relay.HELLO: ("RELAY_HELLO", {}),
+    relay.CHALLENGE: ("RELAY_CHALLENGE", {}),
+    relay.REGISTER: ("RELAY_REGISTER", {}),
+    relay.WELCOME: ("RELAY_WELCOME", {}),
+    relay.REFUSED: ("RELAY_REFUSED", {}),
+    relay.SEALED: ("RELAY_SEALED", {"session": 4}),
+    relay.RESET: ("RELAY_RESET", {"session": 4}),
 }
 
 
@@ -33,7 +41,8 @@ def describe_untrusted(payload: bytes, keys: KeyRing, *, is_whole: bool = True) 
     that the library wrote itself.
     """
     description: Description = {"type": "foreign", "size": len(payload)}
-    if len(payload) < HEADER_SIZE or payload[1:4] != bytes([VERSION, 0, 0]) or len(payload) > DATAGRAM_SIZE_MAX:
+    is_too_long = len(payload) > DATAGRAM_SIZE_MAX and not relay.is_sealed(payload)
+    if len(payload) < HEADER_SIZE or payload[1:4] != bytes([VERSION, 0, 0]) or is_too_long:
         return description
     if payload[0] in _UNSEALED:
         name, indices = _UNSEALED[payload[0]]

@@ -6,6 +6,7 @@ peers.py           manages the connections to all other members; the main loop c
 peer/              the connection to one member: handshakes, channels, paths, NAT traversal and relaying
 crypto/            Noise handshakes, cookies, encryption, replay protection and detection of copied storage
 relay/             the relay server and its client, for members behind NATs
+port_mapping/      asks the router to forward a port, with PCP, NAT-PMP or UPnP
 frames.py          the frames inside a decrypted datagram
 datagram.py        the datagram types and sizes
 transfers/         reliable transfer of snapshots and of messages larger than a datagram

@@ -39,7 +39,9 @@ class CodeLookup:
         self._seek_at = self._last_member_at = -math.inf
         self._members: list[bytes] = []
         """The handles of the members that have answered. `CodeClient` sees each as an address, by its position."""
-        self._is_wrong = self._is_unresolved = self._was_registered = self._is_slot_unknown = False
+        self._is_unresolved = self._was_registered = self._is_slot_unknown = False
+        self.is_wrong = False
+        """Whether the game was found and has rejected the code."""
         self._inbox: list[tuple[int, bytes, bytes]] = []
         client.on_exchange = lambda *message: self._inbox.append(message)
 
@@ -55,9 +57,7 @@ class CodeLookup:
 
     def is_over(self, now: float) -> bool:
         """Return whether the lookup has ended, with or without a ticket."""
-        has_failed = (
-            self._is_wrong or self._is_unresolved or self.client.refusal or self._misses >= NO_SLOT_REPLIES
-        )
+        has_failed = self.is_wrong or self._is_unresolved or self.client.refusal or self._misses >= NO_SLOT_REPLIES
         limit_s = SEARCH_TIMEOUT_S if self._was_registered else REGISTER_WITHIN_S
         return self.ticket is not None or bool(has_failed) or now >= self._began + limit_s
 
@@ -67,19 +67,21 @@ class CodeLookup:
 
         An unreachable relay ranks above one that lacks the slot, because the game may be on the unreachable one.
         """
-        return self.ticket is not None, self._is_wrong, bool(self._members), not self._is_slot_unknown
+        return self.ticket is not None, self.is_wrong, bool(self._members), not self._is_slot_unknown
 
     @property
     def problem(self) -> str:
         """Why there is no ticket and what to do about it, in one line."""
-        if self._is_wrong:
+        if self.is_wrong:
             return "this code is wrong; check its last eight characters for typos, or ask for a new code"
         if self._is_slot_unknown:
             return (
                 f"no game on the relay {self.client.name} has this code; check it for typos and that all players "
                 "use the same relay, or ask for a new code"
             )
-        return self.client.problem or (
+        if not self._was_registered:
+            return self.client.problem
+        return (
             f"the game did not answer through the relay {self.client.name}; check that it is still running, and "
             "try again"
         )
@@ -114,7 +116,7 @@ class CodeLookup:
         if payload:
             self._seeker.datagram_received(payload, Address("", self._members.index(member)), now)
         else:
-            self._is_wrong = True
+            self.is_wrong = True
 
     def _keep_query(self, query: bytes) -> None:
         """Store the discovery query, which this class sends on its own schedule."""

@@ -25,7 +25,7 @@ REGISTER_SENDS_MAX = 3
 """How often one REGISTER is sent before the client starts over with a HELLO."""
 KEEPALIVE_S = 10.0
 """The interval between keepalives. A NAT may drop a mapping after 30 s without traffic."""
-PROBE_S, IN_USE_S = 1.0, 15.0
+PROBE_S, IN_USE_S = 1.0, 2.0
 """For `IN_USE_S` seconds after forwarded traffic, the client checks a silent relay every `PROBE_S` seconds."""
 UNANSWERED_MAX = 3
 TAKEN_RETRY_S = 5.0
@@ -133,7 +133,7 @@ class RelayClient:
     def close(self, now: float) -> None:
         """End the session, so that the relay frees it and its slots at once."""
         self.send(Operation.BYE, NO_TARGET, b"", now)
-        self._session, self._registration, self._addresses = None, None, ()
+        self._session = self._registration = None
 
     # Sending.
 
@@ -149,7 +149,7 @@ class RelayClient:
         """Send a datagram to another client."""
         self._used_at = now
         if not self.send(Operation.FORWARD, mailbox, datagram, now):
-            self._counters["relay server: not registered"] += 1
+            self._counters["server: not registered"] += 1
 
     def set_claims(self, tokens: Mapping[bytes, bytes], now: float) -> None:
         """Set the slots to serve, each with its token. The claims are renewed after every new registration."""
@@ -257,7 +257,7 @@ class RelayClient:
             else:
                 self._on_unsealed(data, source, now)
         except MalformedBytes as error:
-            self._counters[f"relay server: {error}"] += 1
+            self._counters[f"server: {error}"] += 1
 
     def _on_unsealed(self, data: bytes, source: Address, now: float) -> None:
         kind, fields = protocol.split_untrusted(data)

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from failover.errors import Unreachable
 from failover.net.addresses import Address
 from failover.net.host_names import is_usable_ip
 from failover.net.relay.client import RelayClient
@@ -126,15 +125,13 @@ async def first_responding(
 
 
 @ki_protected
-async def ticket_by_relay(
+async def look_up_code(
     slot: bytes, secret: str, relays: Sequence[RelayName], transport: Transport, surroundings: Surroundings
-) -> tuple[str, RelayName]:
-    """Exchange an internet code for a ticket. Return the ticket and the relay that had the code.
+) -> CodeLookup:
+    """Try to exchange an internet code for a ticket, and return the finished lookup that got furthest.
 
     The slot determines which of the relays to ask first. The others follow, because the game may have been created
     with a different list of relays.
-
-    Raises Unreachable with the most likely cause.
     """
     from failover.net.lan.short_code_relay import CodeLookup  # noqa: PLC0415  # imports the slow spake2 package
 
@@ -161,10 +158,7 @@ async def ticket_by_relay(
                 for each in lookups:
                     each.tick(clock())
             nursery.cancel_scope.cancel()
-        best = max(lookups, key=lambda each: each.progress)
-        if best.ticket is None:
-            raise Unreachable(best.problem)
-        return best.ticket, best.client.name
+        return max(lookups, key=lambda each: each.progress)
     finally:
         for each in lookups:
             each.client.close(clock())

@@ -22,7 +22,7 @@ from failover.net.relay import names
 from failover.net.relay.names import RelayName
 from failover.net.sockets import ALL, Transport, UdpTransport
 from failover.net.tickets import Ticket
-from failover.node.discovery.relay_lookup import ticket_by_relay
+from failover.node.discovery.relay_lookup import look_up_code
 from failover.node.runtime.surroundings import Surroundings, system_clock
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 
@@ -40,6 +40,8 @@ of datagrams cannot prolong the call.
 """
 LAN_DELAY_S, LAN_FALLBACK_S = 1.0, 1.5
 """When the lookup of an internet code also starts on the LAN, and how long it then searches, in seconds."""
+CLOCK_SLACK_S = 0.001
+"""Covers rounding differences between the member's clock and trio's clock, which could cause a busy loop."""
 INVITE_GRACE_S = 60.0
 """How many seconds longer a short code's ticket stays valid than the code itself.
 
@@ -142,17 +144,16 @@ async def _ticket_from_anywhere(
 ) -> str:
     """Look up an internet code on the relays and, unless they succeed quickly, on the LAN."""
     ticket: str | None = None
-    failure: Unreachable | None = None
+    problem = ""
 
     async def from_relay() -> None:
-        nonlocal ticket, failure
-        try:
-            text, relay = await ticket_by_relay(slot, letters, relays, transport, world)
-        except Unreachable as error:
-            failure = error
-        else:
+        nonlocal ticket, problem
+        lookup = await look_up_code(slot, letters, relays, transport, world)
+        problem = lookup.problem
+        if lookup.ticket is not None:
             # The game may know the relay by a name that works only in the game's own network.
-            ticket = Ticket.parse(text).with_relay(relay).text()
+            ticket = Ticket.parse(lookup.ticket).with_relay(lookup.client.name).text()
+        if lookup.ticket is not None or lookup.is_wrong:
             nursery.cancel_scope.cancel()
 
     async def from_lan() -> None:
@@ -167,8 +168,7 @@ async def _ticket_from_anywhere(
         nursery.start_soon(from_relay)
         nursery.start_soon(from_lan)
     if ticket is None:
-        assert failure is not None
-        raise failure
+        raise Unreachable(problem)
     return ticket
 
 
@@ -183,10 +183,11 @@ async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_
     search_until = world.clock() + search_s
     try:
         while seeker.ticket is None and world.clock() < seeker.over_at:
-            if not seeker.server_count and world.clock() >= search_until:
+            if not seeker.server_count and world.clock() >= search_until - CLOCK_SLACK_S:
                 break
             seeker.tick(world.clock())
-            with trio.move_on_after(max(0.0, seeker.deadline - world.clock())):
+            deadline = seeker.deadline if seeker.server_count else min(seeker.deadline, search_until)
+            with trio.move_on_after(max(0.0, deadline - world.clock())):
                 await rendezvous.wait_readable()
             while seeker.ticket is None and (datagram := rendezvous.receive_nowait()) is not None:
                 seeker.datagram_received(*datagram, world.clock())
