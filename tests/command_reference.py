@@ -29,6 +29,8 @@ VARIABLES = {
     "`FAILOVER_TICKET`": "A ticket for `sidecar`. Unlike an argument, it is hidden from other users.",
     "`FAILOVER_TICKETS`": "Tickets for `witness`.",
     "`FAILOVER_FOLDER`": "The same as `witness --folder`.",
+    "`FAILOVER_RELAY`": "The relay for games, `sidecar`, `witness` and `doctor`, unless they name their own.",
+    "`FAILOVER_RELAY_KEY`": "The access key that `relay` requires.",
     "`FAILOVER_REQUEST_TIMEOUT_S` and so on": "One of the [settings](api/settings.md), for `run` and `member`."
     " It overrides the cluster file.",
     "`FAILOVER_CAPTURE`, `FAILOVER_KEY_LOG`": "Files in which a member records its datagrams and session keys"

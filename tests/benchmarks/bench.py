@@ -38,6 +38,7 @@ class Sizes:
     rival_latencies: int = 50
     rival_commits: int = 40_000
     rival_kills: int = 5
+    relay_members: int = 10_000
 
     @classmethod
     def quick(cls) -> Sizes:
@@ -59,6 +60,7 @@ class Sizes:
             rival_latencies=5,
             rival_commits=2_000,
             rival_kills=1,
+            relay_members=1_000,
         )
 
 

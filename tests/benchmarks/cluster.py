@@ -41,7 +41,8 @@ class Cluster:
             folder: The directory for the storage files, or None for in-memory storage.
             worker: The module that each member process runs.
             root: The source tree whose library the members import.
-            places: The command `prefix` and `bind` address of each member, or None to run all on loopback.
+            places: The command `prefix`, `bind` address and any further `options` of each member, or None to run
+                all on loopback.
             options: Options that are passed to every worker.
         """
         self.size = size
@@ -177,7 +178,8 @@ class Cluster:
         if storage is None and self._folder is not None:
             storage = str(self._folder / f"{name.replace(' ', '-')}.db")
         place = next(self._places)
-        options = self._options | {"bind": place["bind"]} | options | {"name": name, "storage": storage}
+        options = self._options | {"bind": place["bind"]} | place.get("options", {}) | options
+        options |= {"name": name, "storage": storage}
         member = Child(self._worker, options, place["prefix"], self._root)
         self.members.append(member)
         self._storages[member] = storage

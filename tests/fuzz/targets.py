@@ -19,6 +19,7 @@ from tests.fuzz import (
     outsiders,
     parsers,
     planted,
+    relay,
     router_replies,
     snapshots,
     whole,
@@ -111,6 +112,8 @@ TARGETS = {
     "stored_snapshots": Target(snapshots.stored, snapshots.seeds, 400, share=2),
     "giver": Target(exchanges.giver, exchanges.giver_seeds, 2_000, share=2),
     "seeker": Target(exchanges.seeker, exchanges.seeker_seeds, 4_000, share=2),
+    "relay_server": Target(relay.server, relay.server_seeds, 3_000, share=4),
+    "relay_client": Target(relay.client, relay.client_seeds, 3_000, share=2),
     "lister": Target(exchanges.lister, exchanges.lister_seeds, 6_000),
     "announcements": Target(exchanges.announcements, exchanges.announcement_seeds, 2_000),
 }

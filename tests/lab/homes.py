@@ -180,6 +180,11 @@ class Homes:
         """Open a plain UDP socket in a member's namespace."""
         return namespaces.udp_socket(place.namespace, address, port, timeout_s)
 
+    def forward_port(self, place: Place, port: int) -> None:
+        """Forward a UDP port of the member's router to the member."""
+        rules = _FORWARDED_PORT.format(port=port, address=place.address)
+        run(*inside(place.home.namespace), "nft", "-f", "-", text=rules)
+
     # Network events during a game.
 
     def drop_mappings(self, home: Home) -> None:
@@ -356,6 +361,11 @@ _FORWARDING: dict[str, object] = {
     "net.ipv4.conf.all.rp_filter": 0,  # packets from the emulator would fail the reverse path check
     "net.ipv4.conf.default.rp_filter": 0,
 }
+_FORWARDED_PORT = """
+add chain ip router forwarded {{ type nat hook prerouting priority dstnat; }}
+add rule ip router forwarded iifname wan udp dport {port} dnat to {address}
+insert rule ip router forward ct status dnat accept
+"""
 _RULES = """
 table ip router {{
     chain nat {{

@@ -2,15 +2,31 @@
 
 from __future__ import annotations
 
+import http.client
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import closing
+from itertools import combinations_with_replacement
 from pathlib import Path
 from typing import Any
 
 from tests.benchmarks.children import ROOT, Child
 from tests.benchmarks.cluster import Cluster
-from tests.lab.homes import Place
+from tests.lab.homes import Home, Place, Router
+from tests.waiting import DEADLINE_S
+
+KINDS = {
+    "cone": lambda: Home(Router.CONE),
+    "symmetric": lambda: Home(Router.RANDOM),
+    "double": lambda: Home(Router.CONE, carrier=Router.CONE),
+    "cone*2": lambda: Home(Router.CONE, members=2),
+    "symmetric*2": lambda: Home(Router.RANDOM, members=2),
+    "double*2": lambda: Home(Router.CONE, members=2, carrier=Router.CONE),
+}
+_SINGLE = ("cone", "symmetric", "double")
+MIXES = [*combinations_with_replacement(_SINGLE, 3), *((f"{a}*2", b) for a in _SINGLE for b in _SINGLE)]
+"""Every mix of three homes with one player each, and of one home with two players and one with a third."""
 
 
 class RelayProcess:
@@ -44,6 +60,15 @@ class RelayProcess:
 
     def __exit__(self, *_: object) -> None:
         self.kill()
+
+
+def read_metrics(address: str) -> dict[str, float]:
+    """Fetch a relay's Prometheus metrics from IP:PORT."""
+    with closing(http.client.HTTPConnection(address, timeout=DEADLINE_S)) as connection:
+        connection.request("GET", "/metrics")
+        lines = connection.getresponse().read().decode().splitlines()
+    samples = (line.rpartition(" ") for line in lines if not line.startswith("#"))
+    return {name: float(value) for name, _, value in samples}
 
 
 class CodeCluster(Cluster):

@@ -6,6 +6,7 @@ import pytest
 
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
+from tests.instrumentation import RELAXED
 from tests.lab.homes import Home, Router
 from tests.processes.watching import check_exactly_once, under_load, wait_for_commits
 from tests.tiers import long
@@ -86,3 +87,21 @@ def test_members_behind_the_same_nat_connect_over_their_lan(open_homes, play_in)
     cluster = play_in(homes)
     _public, a, b = cluster.members
     wait_for_paths(cluster, a, b, "lan")
+
+
+def test_a_housemate_of_the_only_reachable_member_connects_directly_to_another_home(open_homes, tmp_path):
+    """The housemate's only direct path is on its LAN, so no peer can report its public address."""
+    homes = open_homes(Home(Router.CONE, members=2), Router.CONE)
+    first = homes.members[0]
+    homes.forward_port(first, 7777)
+    options = {"worker": "tests.processes.worker", "folder_": str(tmp_path), "settings": RELAXED.to_toml()}
+    reachable = {"port": 7777, "addresses": [f"{first.home.public}:7777"]}
+    places = iter([{**place, "options": reachable if not n else {}} for n, place in enumerate(homes.places())])
+    with Cluster(3, tmp_path, places=places, **options) as cluster:
+        ada, ben, cyn = cluster.members
+        wait_for_paths(cluster, ben, cyn, "direct")
+        ada.kill()
+        cluster.forget_member(ada)
+        with under_load(ben, cyn):
+            beat((ben, cyn), 20)
+        assert check_exactly_once(cluster, tmp_path) > 10

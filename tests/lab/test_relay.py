@@ -5,26 +5,15 @@ from __future__ import annotations
 import subprocess
 import sys
 from contextlib import ExitStack
-from itertools import combinations_with_replacement
 
 import pytest
 
 from tests.instrumentation import RELAXED
-from tests.lab.homes import Home, Router
-from tests.lab.relayed import CodeCluster, RelayProcess
+from tests.lab.homes import Router
+from tests.lab.relayed import KINDS, MIXES, CodeCluster, RelayProcess
 from tests.processes.watching import check_exactly_once, under_load, wait_for_commits
 from tests.waiting import wait_for
 
-KINDS = {
-    "cone": lambda: Home(Router.CONE),
-    "symmetric": lambda: Home(Router.RANDOM),
-    "double": lambda: Home(Router.CONE, carrier=Router.CONE),
-    "cone*2": lambda: Home(Router.CONE, members=2),
-    "symmetric*2": lambda: Home(Router.RANDOM, members=2),
-    "double*2": lambda: Home(Router.CONE, members=2, carrier=Router.CONE),
-}
-SINGLE = ("cone", "symmetric", "double")
-MIXES = [*combinations_with_replacement(SINGLE, 3), *((f"{a}*2", b) for a in SINGLE for b in SINGLE)]
 IN_CI = {("cone", "symmetric", "double"), ("cone*2", "symmetric")}
 
 

@@ -18,6 +18,7 @@ LAZY_MODULES = {
     "failover.net.lan.short_code_list",
     "failover.net.lan.short_code_client",
     "failover.net.link_profiles",
+    "failover.net.relay.server",
     "failover.net.port_mapping",
     "failover.node.bootstrap.group",
     "failover.node.group_members",

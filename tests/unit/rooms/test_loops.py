@@ -39,7 +39,7 @@ def test_a_plain_loop_plays_saves_and_resumes(rooms_folder):
 
 @pytest.mark.parametrize(
     ("code", "name", "error"),
-    [("nonsense-text", "Ada", BadTicket), ("", "Ada", BadTicket), (None, "Ada", UsageError)],
+    [("utter-nonsense-text", "Ada", BadTicket), ("", "Ada", BadTicket), (None, "Ada", UsageError)],
 )
 def test_a_failed_join_raises_the_error_itself_and_leaves_nothing_behind(code, name, error, rooms_folder):
     with pytest.raises(error):
