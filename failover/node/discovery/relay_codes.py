@@ -7,6 +7,7 @@ takeover is needed when a member leaves. The replicated invite limits how many j
 from __future__ import annotations
 
 import ipaddress
+import logging
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -32,10 +33,13 @@ from failover.state.log_records import OpenInvite
 if TYPE_CHECKING:
     from failover.net.lan.short_code_server import CodeServer
 
+log = logging.getLogger("failover")
+
 TICK_S = 0.25
 INBOX_MAX = 64
 JOINERS_MAX = 256
-CLAIM_WITHIN_S, CLAIM_POLL_S = 2.0, 0.01
+CLAIM_WITHIN_S, CLAIM_POLL_S = 1.25, 0.01
+"""How long opening a code waits for the relay. A room waits only a little longer for its code."""
 CLAIM_ATTEMPTS = 8
 
 
@@ -70,6 +74,8 @@ class RelayCodes:
         """The relay's handle for each recent joiner, by the stand-in address that `CodeServer` sees."""
         self._inbox: deque[tuple[bytes, bytes]] = deque(maxlen=INBOX_MAX)
         self._arrived = trio.Event()
+        self._taken: set[bytes] = set()
+        """The slots of open codes that another game holds."""
 
     async def reserve(self, relays: Sequence[RelayName]) -> bytes:
         """Return an invite secret whose slot is free, and hold that slot until `unreserve` is called.
@@ -121,6 +127,10 @@ class RelayCodes:
         await preload(self._context.surroundings)
         while True:
             invites = self._sync_claims()
+            taken = {slot for slot in invites if self._client.claims.get(slot) is False}
+            if taken - self._taken:
+                log.warning("the code works only on the LAN, because another game has its slot; open a new code")
+            self._taken = taken
             # Handle only one datagram per iteration. It may take milliseconds, and heartbeats must not wait.
             if self._inbox:
                 target, datagram = self._inbox.popleft()

@@ -237,6 +237,31 @@ async def test_a_slot_that_another_game_has_is_not_used(world, monkeypatch):
         assert ada.member.id in {each.id for each in ben.member.members}
 
 
+async def test_a_member_warns_if_another_game_has_taken_its_slot_during_an_outage(world, monkeypatch, caplog):
+    monkeypatch.setattr(short_code_text, "slot_of", lambda secret: bytes(4))
+    relay = Relay(world)
+    await start_game(world, relay.name, size=1)
+    relay.kill()
+    relay.start()
+    await start_game(world, relay.name, size=1)
+    await trio.sleep(20)
+    assert caplog.text.count("another game has its slot") == 1
+
+
+@pytest.mark.slow
+async def test_a_large_state_passes_the_relays_rate_limit_without_a_host_migration(world, monkeypatch):
+    monkeypatch.setattr("world.DELAY_S", 0.01)
+    relay = Relay(world)
+    players, code = await start_game(world, relay.name)
+    term = players[0].member.status().term
+    for _ in range(40):
+        await players[0].member.request(bytes(60_000))
+    newcomer = await world.open(ticket=code, relay=relay.name)
+    assert len(newcomer.member.state) == 40
+    assert relay.server.dropped["client quota"] > 0
+    assert players[0].member.status().term == term
+
+
 @pytest.mark.slow
 async def test_wrong_codes_gain_nothing_and_are_checked_at_a_limited_rate(world):
     relay = Relay(world)
