@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import wait
 from contextlib import asynccontextmanager
 from functools import partial
@@ -32,7 +32,14 @@ class GameWithView(Protocol[View]):
         ...
 
 
-def create_room(game: type[GameWithView[View]], *, name: str, listed: bool = False, **options: Any) -> Room[View]:
+def create_room(
+    game: type[GameWithView[View]],
+    *,
+    name: str,
+    listed: bool = False,
+    relay: str | Sequence[str] | None = None,
+    **options: Any,
+) -> Room[View]:
     """Create a room and enter its lobby. Give `room.code` to the other players.
 
     Use the result in a `with` block, or call its `close` method. The room runs in a background thread.
@@ -41,41 +48,58 @@ def create_room(game: type[GameWithView[View]], *, name: str, listed: bool = Fal
         game: Your `Game` subclass.
         name: The player's name, 1 to 64 bytes of UTF-8.
         listed: Whether the room appears in `list_rooms`, in which case anyone on the local network can join.
+        relay: A relay server (`failover relay`) as "HOST", "HOST:PORT" or "KEY@HOST:PORT", or a list of them.
+            With a relay, the room's code and ticket work over the internet. None reads the FAILOVER_RELAY
+            environment variable, and "" forbids any relay.
         options: Network options for `failover.open_member`, such as `port`, `addresses` and `settings`.
     """
-    return _RoomThread(game, None, name, listed, options).start()
+    return _RoomThread(game, None, name, listed, relay, options).start()
 
 
-def join_room(game: type[GameWithView[View]], code: str, *, name: str, **options: Any) -> Room[View]:
+def join_room(
+    game: type[GameWithView[View]],
+    code: str,
+    *,
+    name: str,
+    relay: str | Sequence[str] | None = None,
+    **options: Any,
+) -> Room[View]:
     """Join a room, and block until this player is in it. The other arguments are those of `create_room`.
 
     If a player of this name was in the room on this computer and has not left, they get their seat back.
 
     Args:
         code: The room's `code` or `ticket`, or the `code` of an item from `list_rooms`.
+        relay: The relay on which to look up a 12-character code, which must be the relay that the room uses. A
+            ticket names its own relay.
 
     Raises:
         NotAdmitted: The room is full, its match has started, or it plays another game or version.
-        Unreachable: No room responded.
-        BadTicket: `code` is neither a code nor a ticket. All three errors are `FailoverError`s, and have a
+        Unreachable: No room responded. The message names the likely cause, such as a missing relay.
+        BadAddress: `relay` is not a valid name.
+        BadTicket: `code` is neither a code nor a ticket. All these errors are `FailoverError`s, and have a
             message that you can show to the player.
     """
     if not isinstance(code, str):
         raise UsageError(f"code must be a room's code or ticket, got {code!r}")
-    return _RoomThread(game, code, name, False, options).start()
+    return _RoomThread(game, code, name, False, relay, options).start()
 
 
-def resume_room(game: type[GameWithView[View]], saved: SavedRoom, **options: Any) -> Room[View]:
+def resume_room(
+    game: type[GameWithView[View]], saved: SavedRoom, *, relay: str | Sequence[str] | None = None, **options: Any
+) -> Room[View]:
     """Return to a room from `saved_rooms`, in the same seat.
 
     If too few of the other players are back, the room opens in the phase "connecting" and emits `Paused`.
+
+    A saved room remembers its relay. `relay` is used only if the room has none, or if that one does not respond.
 
     Raises:
         StorageInUse: Another process has the room open.
     """
     if not isinstance(saved, SavedRoom):
         raise UsageError(f"saved must be an item from saved_rooms(), got {saved!r}")
-    return _RoomThread(game, saved, saved.name, False, options).start()
+    return _RoomThread(game, saved, saved.name, False, relay, options).start()
 
 
 @asynccontextmanager
@@ -85,6 +109,7 @@ async def open_room(
     *,
     name: str = "Player",
     listed: bool = False,
+    relay: str | Sequence[str] | None = None,
     **options: Any,
 ) -> AsyncIterator[Room[View]]:
     """Open a room in an `async with` block, under trio or asyncio, without blocking the event loop.
@@ -94,11 +119,11 @@ async def open_room(
     """
     if is_in_trio():
         schema = schema_of(cast(type[Game[Any]], game))
-        session = Session(schema, code, name, listed and code is None, options)
+        session = Session(schema, code, name, listed and code is None, {**options, "relay": relay})
         async with session.running():
             yield Room(schema, session.link, session.request_close)
         return
-    thread: _RoomThread = _RoomThread(game, code, name, listed and code is None, options)
+    thread: _RoomThread = _RoomThread(game, code, name, listed and code is None, relay, options)
     thread.begin()
     try:
         yield await thread.opened
@@ -110,6 +135,8 @@ async def open_room(
 def list_rooms(game: type[Game[Any]], seconds: float = 1.0) -> tuple[ListedGame, ...]:
     """Return this game's listed rooms on the local network that have space. Each has a `title` and a `code`.
 
+    Rooms are never listed on a relay, so a listing has the 8-character code for the local network.
+
     The call blocks for `seconds`. In a menu or under asyncio, run it in a thread. Under trio, use
     `await failover.listed_games(application_id=game.id)`.
     """
@@ -120,10 +147,16 @@ class _RoomThread:
     """Runs a `Session` in a background thread."""
 
     def __init__(
-        self, game: type[Any], target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
+        self,
+        game: type[Any],
+        target: str | SavedRoom | None,
+        name: str,
+        listed: bool,
+        relay: str | Sequence[str] | None,
+        options: dict[str, Any],
     ) -> None:
         self._schema = schema_of(game)
-        self._new_session = partial(Session, self._schema, target, name, listed, options)
+        self._new_session = partial(Session, self._schema, target, name, listed, {**options, "relay": relay})
         self._thread = threading.Thread(target=self._run, name="failover room", daemon=True)
         self._stop: Reply[Callable[[bool], None]] = Reply()
         """Receives the function that stops the thread, as soon as its trio loop is running."""

@@ -149,6 +149,9 @@ class Room(Generic[View]):
     def code(self) -> str:
         """A short code, such as K7QF-3MDA, with which players on the same network can join.
 
+        If the room uses a relay, the code has three groups, as in T9XB-K7QF-3MDA, and also works over the
+        internet. Its last two groups are the code for the local network.
+
         The code stays valid when the host changes. It is replaced after a kick, a day or 64 uses, and when
         everyone has closed the room. It is empty while the room is connecting. If this computer cannot offer short
         codes, the value is the ticket.

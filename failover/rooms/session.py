@@ -28,8 +28,12 @@ DIGEST_EVERY = 16
 SUMMARY_POLL_S = 0.25
 CODE_LETTERS = 8
 """The last characters of an internet code are the room's code on the LAN."""
+_LOOKALIKES = str.maketrans("OIL", "011")
+"""Codes contain no O, I or L, and the library reads these letters as digits."""
 INVITATION_WAIT_S = 2.0
 """How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
+NEW_CODE_WAIT_S = 8.0
+"""The same limit for a room that may have to create its code, which first waits for the relay and the router."""
 _NOT_RESUMABLE = (BadTicket, failover.NotAdmitted, StorageInUse, failover.StorageCorrupt, failover.StorageCopied)
 """A saved room with one of these errors is another room, or the player was kicked from it, or it is unusable."""
 
@@ -74,7 +78,7 @@ class Session:
             await nursery.start(self._run)
             try:
                 await link.wait_until(lambda: link.latest or link.paused)
-                with trio.move_on_after(INVITATION_WAIT_S):
+                with trio.move_on_after(INVITATION_WAIT_S if isinstance(self._target, str) else NEW_CODE_WAIT_S):
                     await link.wait_until(lambda: link.ticket or link.paused)
                 self._save_summary()
                 yield
@@ -141,7 +145,10 @@ class Session:
 
     def _discovery_options(self) -> dict[str, Any]:
         bind = self._options.get("bind", "::")
-        shared = {"surroundings": self._surroundings, "relay": self._options.get("relay")}
+        relay = self._options.get("relay")
+        if relay is None and self._options.get("transport") is not None:
+            relay = ""  # like `open_member`, ignore FAILOVER_RELAY if there is a custom transport
+        shared = {"surroundings": self._surroundings, "relay": relay}
         return shared | ({} if ":" in bind else {"bind": bind})
 
     async def _open(self, stack: AsyncExitStack, path: Path | None, **how: Any) -> Member[RoomView]:
@@ -190,4 +197,4 @@ def _folded(name: str) -> str:
 
 
 def _letters(code: str) -> str:
-    return "".join(filter(str.isalnum, code)).upper()
+    return "".join(filter(str.isalnum, code)).upper().translate(_LOOKALIKES)
