@@ -17,6 +17,7 @@ import trio
 
 import failover
 from failover.cli.log_options import configure_logging, log_options
+from failover.net.relay import names
 from failover.node.runtime.portability import decode_text
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
 from failover.state.application import checked_application_id
@@ -58,6 +59,14 @@ def _application_id(context: click.Context, option: click.Parameter, given: str 
         return checked_application_id(given)
     except failover.UsageError as error:
         raise click.BadParameter(str(error)) from None
+
+
+def _relays(context: click.Context, option: click.Parameter, given: tuple[str, ...]) -> tuple[str, ...] | None:
+    try:
+        names.parse_list(given)
+    except failover.BadAddress as error:
+        raise click.BadParameter(str(error)) from None
+    return given or None
 
 
 def _write_client(language: str, output: Path | None) -> None:
@@ -128,6 +137,19 @@ def _write_client(language: str, output: Path | None) -> None:
     "addresses",
     multiple=True,
     help="An additional address at which other members can reach this computer. May be repeated.",
+)
+@click.option(
+    "--relay",
+    multiple=True,
+    callback=_relays,
+    metavar="[KEY@]HOST[:PORT]",
+    help="The relay that connects players in different homes, so that short codes and tickets work over the "
+    "internet. May be repeated. An empty value forbids any relay.  [default: FAILOVER_RELAY]",
+)
+@click.option(
+    "--map-port",
+    is_flag=True,
+    help="Ask the router to forward the UDP port, so that tickets work over the internet without a relay.",
 )
 @click.option(
     "--port",

@@ -102,12 +102,16 @@ class Messages:
         return await self._member.invite(uses=uses, expires_s=expires_s)
 
     async def short_code(self, uses: int = 1, valid_s: float = 600.0, listed: str = "") -> str:
-        """Create and return a short code that lets players on this LAN join.
+        """Create and return a short code that lets players on this LAN join, or players anywhere with a relay.
 
         `listed` is an optional title under which to advertise the game on the LAN. To find advertised games,
         another player's game sends a `games` message to its own sidecar.
         """
         return await self._member.short_code(uses=uses, valid_s=valid_s, listed=listed)
+
+    def invitation(self) -> Any:
+        """Return the game's open short code with a matching ticket, whichever member created it, or None."""
+        return to_json_value(self._member.invitation)
 
     def relist(self, title: str) -> None:
         """Change the title under which the game is listed on the LAN."""

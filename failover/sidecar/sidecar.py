@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -53,6 +53,10 @@ class SidecarOptions:
     bind: str = "::"
     udp_port: int = 0
     addresses: Sequence[str] = ()
+    relay: str | Sequence[str] | None = field(default=None, repr=False)
+    """The `relay` argument of `open_member`. It may contain an access key."""
+    map_port: bool = False
+    """Whether to turn on port mapping, whatever `settings` specifies."""
     settings: failover.Settings = field(default_factory=failover.Settings)
 
     @property
@@ -130,13 +134,35 @@ class Sidecar:
             raise
         self._settled.set()
 
-    async def open(self, ticket: str | None, name: str, *, create: bool) -> None:
-        """Open the member. Raises the same exceptions as `open_member`, and may be retried after a failure."""
+    async def open(
+        self,
+        ticket: str | None,
+        name: str,
+        *,
+        create: bool,
+        relay: str | None = None,
+        map_port: bool | None = None,
+    ) -> None:
+        """Open the member. Raises the same exceptions as `open_member`, and may be retried after a failure.
+
+        Unless they are None, `relay` and `map_port` replace the command-line options for this attempt.
+        """
         if self._is_open:
             raise failover.UsageError("this sidecar already has an open game; start one sidecar per game")
+        options = self._options
+        if map_port is None:
+            map_port = options.map_port or options.settings.port_mapping
+        options = replace(
+            options,
+            ticket=ticket,
+            name=name,
+            create=create,
+            relay=options.relay if relay is None else relay,
+            settings=replace(options.settings, port_mapping=map_port),
+        )
         self._is_open = True
         try:
-            await self._nursery.start(partial(self._run_member, ticket, name, create=create))
+            await self._nursery.start(self._run_member, options)
         except BaseException:
             self._is_open = False
             raise
@@ -148,12 +174,7 @@ class Sidecar:
     # --- the member ---
 
     async def _run_member(
-        self,
-        ticket: str | None,
-        name: str,
-        *,
-        create: bool,
-        task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
+        self, options: SidecarOptions, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED
     ) -> None:
         """Open the member, and run it until it leaves the cluster.
 
@@ -162,17 +183,18 @@ class Sidecar:
         """
         with open_log() as logs:
             while True:
-                machine = SidecarMachine(self._options.application_id, self._options.max_members)
+                machine = SidecarMachine(options.application_id, options.max_members)
                 opening = failover.open_member(
                     machine,
                     storage=self._storage,
-                    ticket=ticket,
-                    create=create,
-                    name=name,
-                    bind=self._options.bind,
-                    port=self._options.udp_port,
-                    addresses=self._options.addresses,
-                    settings=self._options.settings,
+                    ticket=options.ticket,
+                    create=options.create,
+                    name=options.name,
+                    bind=options.bind,
+                    port=options.udp_port,
+                    addresses=options.addresses,
+                    relay=options.relay,
+                    settings=options.settings,
                     serve=partial(self.hosting.serve, machine.game),
                 )
                 try:
@@ -252,13 +274,20 @@ class Lobby:
         self._sidecar = sidecar
 
     async def open(
-        self, ticket: str | None = None, create: bool = False, name: str = "player", found: bool = False
+        self,
+        ticket: str | None = None,
+        create: bool = False,
+        name: str = "player",
+        found: bool = False,
+        relay: str | None = None,
+        map_port: bool | None = None,
     ) -> None:
         """Join a cluster with a ticket or a short code, or create a new cluster if `create` is true.
 
-        The `found` parameter is an old alias for `create`.
+        `relay` and `map_port` override the command-line options, so that a game can take them from its own
+        settings screen. The `found` parameter is an old alias for `create`.
         """
-        await self._sidecar.open(ticket, name, create=create or found)
+        await self._sidecar.open(ticket, name, create=create or found, relay=relay, map_port=map_port)
 
     async def games(self, within_s: float = 1.0, include_legacy: bool = False) -> Any:
         """Search the LAN for `within_s` seconds, and return the games that are listed with this application id."""

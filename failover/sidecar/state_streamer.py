@@ -4,7 +4,7 @@ The game receives:
 
 - The latest snapshot of the game state, and the commands that follow it.
 - Changes to the shared key-value store.
-- Cluster events.
+- Cluster events, and the state of the connection to the relay.
 - Unreliable messages from other players.
 """
 
@@ -44,7 +44,7 @@ STATE_SIZE_MAX = 64 * 1024 * 1024
 BATCH_INTERVAL_S = 0.005
 """Seconds between batches of unreliable messages, so that messages from many players share one write."""
 POLL_INTERVAL_S = 0.5
-"""Seconds between checks for changes to the member list."""
+"""Seconds between checks for changes to the member list and to the relay's state."""
 
 
 class StateStreamer:
@@ -69,6 +69,8 @@ class StateStreamer:
         self._differing: tuple[failover.MemberId, ...] = ()
         self._members: object = None
         """The member list that was last sent to the game."""
+        self._relay: object = None
+        """The state of the relay that was last sent to the game."""
         self._presence: dict[str, str] = {}
         """The type of the last presence event that was sent to the game, by member ID."""
         self._is_current = False
@@ -103,7 +105,7 @@ class StateStreamer:
                 session.queue_event(event_message(failover.MemberConnected(each.id, each.name)))
         with session.dictionary.view.hub.listening(self.wake):
             async with open_unwrapping_nursery() as nursery:
-                for task in (self._poll_members, self._forward_unreliable, self._wait_until_current):
+                for task in (self._poll_status, self._forward_unreliable, self._wait_until_current):
                     nursery.start_soon(task)
                 await self._stream_state()
 
@@ -227,11 +229,11 @@ class StateStreamer:
             self._is_current = True
             self.wake()
 
-    async def _poll_members(self) -> None:
-        """Catch the changes to the member list that cause no event, such as the loss of the host."""
+    async def _poll_status(self) -> None:
+        """Catch the changes that cause no event, such as the loss of the host or of the relay."""
         while True:
             if self._restores == self._log.restores:
-                await self._game.send(*self._changed_members())
+                await self._game.send(*self._changed_members(), *self._changed_relay())
             await trio.sleep(POLL_INTERVAL_S)
 
     def _changed_members(self) -> Iterator[Object]:
@@ -251,6 +253,13 @@ class StateStreamer:
         if members != self._members:
             self._members = members
             yield {"type": "members", "members": members}
+
+    def _changed_relay(self) -> Iterator[Object]:
+        relay = self._session.member.status().relay
+        # The round-trip time is left out of the comparison, because it changes with every measurement.
+        if relay is not None and (state := (relay.problem, relay.public_address)) != self._relay:
+            self._relay = state
+            yield {"type": "relay", **to_json_value(relay)}
 
     async def _forward_unreliable(self) -> None:
         member = self._session.member
