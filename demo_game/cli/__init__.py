@@ -13,6 +13,9 @@ from typing import Any, Final
 
 import click
 
+from demo_game.play.join_errors import explain_unreachable
+from demo_game.play.network_text import WITH_OPTION
+
 _COMMANDS: Final = {
     "menu": "menu",
     "solo": "table",
@@ -83,7 +86,7 @@ class _Commands(click.Group):
             known = _expected_error(error)
             if known is None:
                 raise
-            raise click.ClickException(_one_line(known)) from None
+            raise click.ClickException(_explained(known) or _one_line(known)) from None
 
 
 def _expected_error(error: Exception) -> Exception | None:
@@ -94,6 +97,13 @@ def _expected_error(error: Exception) -> Exception | None:
         part = error.subgroup((FailoverError, OSError))
         return _first(part) if part is not None else None
     return error if isinstance(error, FailoverError) else None
+
+
+def _explained(error: Exception) -> str | None:
+    """Return the cause and the remedy of a failed join in a player's words, or None for other errors."""
+    from failover import Unreachable  # noqa: PLC0415 - a top-level import would delay the window
+
+    return explain_unreachable(str(error), WITH_OPTION) if isinstance(error, Unreachable) else None
 
 
 class _OneLineUsageError(click.ClickException):

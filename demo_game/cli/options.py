@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 import click
 
+from demo_game.play.relay_setting import relay_error
 from demo_game.portability import stdin_is_terminal
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES
@@ -50,6 +51,12 @@ def _short_name(context: click.Context, param: click.Parameter, name: str) -> st
     return short
 
 
+def _valid_relay(context: click.Context, param: click.Parameter, relay: str | None) -> str | None:
+    if error := relay_error(relay or ""):
+        raise click.BadParameter(error)
+    return relay
+
+
 network_options = _combine(
     click.option(
         "--data",
@@ -72,6 +79,19 @@ network_options = _combine(
         help="Public address at which other players can reach you, such as 203.0.113.5:7777 or "
         "game.example.org:7777. Set --port to the same port. You can pass this option up to 4 times, and "
         "at most 2 of the addresses may be host names.",
+    ),
+    click.option(
+        "--relay",
+        metavar="[KEY@]HOST[:PORT]",
+        callback=_valid_relay,
+        help="Relay server that connects players in different homes, so that codes and tickets work over the "
+        "internet. The default is the window's saved setting, or else FAILOVER_RELAY. An empty value forbids "
+        "any relay.",
+    ),
+    click.option(
+        "--map-port",
+        is_flag=True,
+        help="Ask your router to forward the game's port, so that tickets work over the internet without a relay.",
     ),
     click.option("--log", "log_file", type=click.Path(path_type=Path), help="Write a log to this file."),
 )
@@ -156,7 +176,7 @@ _SECTIONS = {
     "Game": ("players", "bots", "bot_skill", "bot_delay", "size", "turn", "rounds"),
     "Display": ("window", "no_sound", "anim", "low_motion", "terminal", "dev"),
     "Automatic play": ("headless", "skill", "pace"),
-    "Network": ("port", "bind", "addresses"),
+    "Network": ("port", "bind", "addresses", "relay", "map_port"),
 }
 
 
@@ -258,6 +278,7 @@ def log_to(path: Path | None) -> None:
 
 def window_settings(options: dict[str, Any]) -> DisplayOptions:
     """Build the window settings from the command-line options."""
+    given = {"--relay": options["relay"] is not None, "--map-port": options["map_port"]}
     return DisplayOptions(
         size=options["window"],
         sound=not options["no_sound"],
@@ -267,6 +288,7 @@ def window_settings(options: dict[str, Any]) -> DisplayOptions:
         probe=options["probe"],
         place=options["place"],
         shots=options["shots"],
+        overrides=tuple(option for option, is_given in given.items() if is_given),
     )
 
 

@@ -32,8 +32,8 @@ from demo_game.window import start
 def host(**options: Any) -> None:
     """Host a game for your friends.
 
-    The window shows a short code for players on your network and a ticket for players elsewhere. Share either one
-    to invite them. With --terminal or --headless, both are printed.
+    The window shows a short code and a ticket. Share either one to invite your friends. With --terminal or
+    --headless, both are printed. With a relay, both work over the internet.
     """
     run_session(options, create=True)
 
@@ -45,8 +45,9 @@ def host(**options: Any) -> None:
 def join(ticket: str | None, **options: Any) -> None:
     """Join a friend's game.
 
-    TICKET is the invitation from your friend. If you are on the same network, you can use a short code such as
-    K7QF-3MDA instead. Pass @FILE to read the ticket from a file, or - to read it from standard input.
+    TICKET is the invitation from your friend. You can use a short code instead: K7QF-3MDA on the same network,
+    or T9XB-K7QF-3MDA with your friend's --relay. Pass @FILE to read the ticket from a file, or - to read it from
+    standard input.
 
     To keep the ticket out of your shell history, omit TICKET. The command then reads the FAILOVER_TICKET
     environment variable, or prompts you for the ticket. You need no ticket to resume the game in a --data folder.
@@ -94,6 +95,9 @@ def run_session(
 
     with open_journal(options["report"]) as journal:
         config = session_config(options, journal, ticket=ticket, create=create)
+        has_window = not options["headless"] and not options["terminal"] and start.has_display()
+        if alone and not has_window:  # a window decides for each game, because it can host one afterward
+            config = config.without_internet()
         if options["headless"]:
             # With `--report -`, the JSON journal goes to standard output, so do not print the ticket there.
             prints_invitation = not alone and str(options["report"]) != "-"
@@ -104,7 +108,7 @@ def run_session(
                 setup_commands,
                 _print_line if prints_invitation else None,
             )
-        elif not options["terminal"] and start.has_display():
+        elif has_window:
             auto = config.data if config.plays is not None else None
             first = start.LaunchOptions(create and not alone, alone, ticket, data=options["data"], auto=auto)
             start.show(
@@ -129,6 +133,8 @@ def session_config(
         port=options["port"],
         bind=options["bind"],
         addresses=options["addresses"],
+        relay=options["relay"],
+        map_port=options["map_port"],
         pace=Pace(bot_delay_ms=int(options.get("bot_delay", 0.7) * 1_000)),
         journal=journal,
         plays=partial(_player, options) if options.get("auto") else None,

@@ -11,7 +11,7 @@ import logging
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import NoReturn
 
@@ -23,6 +23,7 @@ from demo_game.play.home_folder import STORAGE
 from demo_game.play.host_function import Pace, server
 from demo_game.play.journal import Journal
 from demo_game.play.lobby_codes import LobbyCodes
+from demo_game.play.network_text import WITH_OPTION, CrashWarning, code_reach
 from demo_game.play.player import Player, play, send_order
 from demo_game.play.recorder import GameRecorder
 from demo_game.rules.bots import Skill
@@ -38,6 +39,7 @@ SAVE_POLL_INTERVAL_S = 0.02
 
 The interval is short because automatic players start a rematch soon after a game ends.
 """
+STATUS_POLL_INTERVAL_S = 0.5
 INVITE_USES = 64
 """Number of times that a ticket or short code can be used.
 
@@ -59,6 +61,10 @@ class SessionConfig:
     bind: str = "::"
     addresses: tuple[str, ...] = ()
     """Public addresses at which other members can reach this one; passed to `failover.open_member`."""
+    relay: str | None = field(default=None, repr=False)
+    """The relay, possibly with an access key. None reads FAILOVER_RELAY, and "" forbids any relay."""
+    map_port: bool = False
+    """Whether to ask the router to forward the member's port."""
     pace: Pace = field(default_factory=Pace)
     journal: Journal = field(default_factory=Journal)
     plays: Callable[[bytes], Player] | None = None
@@ -68,6 +74,10 @@ class SessionConfig:
     """
     save_replay: Path | None = None
     """If set, save a replay to this file after each game and when the session ends."""
+
+    def without_internet(self) -> SessionConfig:
+        """Return a copy for a solo game, which contacts neither a relay nor the router."""
+        return replace(self, relay="", map_port=False)
 
 
 @asynccontextmanager
@@ -101,6 +111,8 @@ async def open_session(
             port=config.port,
             bind=config.bind,
             addresses=config.addresses,
+            relay=config.relay,
+            settings=failover.Settings(port_mapping=config.map_port),
         ) as member,
         trio.open_nursery() as nursery,
     ):
@@ -180,6 +192,15 @@ async def report_events(member: failover.Member, journal: Journal) -> None:
         journal.write("event", event=type(event).__name__, **what)
 
 
+async def report_crash_warnings(member: failover.Member, output: Callable[[str], None]) -> None:
+    """Call `output` with a warning whenever the game becomes unable to survive the loss of one player."""
+    warning = CrashWarning()
+    while True:
+        await trio.sleep(STATUS_POLL_INTERVAL_S)
+        if warning.update(member.status(), trio.current_time()):
+            output(f"Warning: {warning.text}")
+
+
 async def headless(
     config: SessionConfig,
     player_of: Callable[[bytes], Player],
@@ -193,8 +214,8 @@ async def headless(
         player_of: A function that takes the member ID and returns the automatic player.
         setup_commands: Commands that set the options and add bots. If this session creates the game, it sends the
             commands as soon as the player has a seat. Otherwise they are ignored.
-        output: A function that is called with each line of the joining instructions. The first line is `Ticket:
-            ...`. Pass None to print nothing.
+        output: A function that is called with each line of the joining instructions, and with warnings. The
+            first line of the instructions is `Ticket: ...`. Pass None to print nothing.
     """
 
     async def work() -> None:
@@ -204,6 +225,8 @@ async def headless(
             # empty game state.
             await member.read_barrier()
             nursery.start_soon(close_lobby_codes, member)
+            if output is not None:
+                nursery.start_soon(report_crash_warnings, member, output)
             if config.create:
                 ticket = await member.invite(uses=INVITE_USES)
                 config.journal.write("ticket", ticket=ticket)
@@ -221,7 +244,8 @@ async def _offer_short_code(member: failover.Member, config: SessionConfig, outp
 
     If a code cannot be created on this network, log the error and return. Players can still join with the ticket.
     """
-    if ipaddress.ip_address(config.bind).is_loopback or table_of(member).phase is Phase.PLAY:
+    is_local = ipaddress.ip_address(config.bind).is_loopback and member.status().relay is None
+    if is_local or table_of(member).phase is Phase.PLAY:
         # A short code would be useless: either other computers cannot reach this member, or the game has already
         # started.
         return
@@ -232,6 +256,7 @@ async def _offer_short_code(member: failover.Member, config: SessionConfig, outp
         return
     config.journal.write("code", code=code)
     output(f"Short code: {code}")
+    output(code_reach(member.status().relay, WITH_OPTION))
 
 
 async def close_lobby_codes(member: failover.Member) -> NoReturn:

@@ -10,7 +10,7 @@ This module runs a witness for a single game session. For a long-running service
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NoReturn
 
@@ -37,6 +37,10 @@ class WitnessConfig:
     bind: str = "::"
     addresses: tuple[str, ...] = ()
     """Public addresses at which players can reach the witness; passed to `failover.open_witness`."""
+    relay: str | None = field(default=None, repr=False)
+    """The relay on which to look up an internet code, possibly with an access key. None reads FAILOVER_RELAY."""
+    map_port: bool = False
+    """Whether to ask the router to forward the witness's port."""
 
     @property
     def storage(self) -> Path:
@@ -73,6 +77,8 @@ async def _run_once(config: WitnessConfig, output: Printer) -> bool:
             port=config.port,
             bind=config.bind,
             addresses=config.addresses,
+            relay=config.relay,
+            settings=failover.Settings(port_mapping=config.map_port),
         ) as opened,
         trio.open_nursery() as nursery,
     ):

@@ -154,6 +154,7 @@ class Players:
             arguments = [arguments[0], f"@{data / 'ticket'}"]
         speed = ["--pace", str(self.speed.pace_s), "--linger", str(self.speed.linger_s)]
         pace = [*speed, "--heartbeat", "0.05", "--bind", "127.0.0.1", *self._display_arguments(name)]
+        pace.append("--relay=")  # forbids any relay, even if FAILOVER_RELAY is set
         files = ["--data", str(data), "--report", str(data / "report"), "--log", str(data / "log")]
         whole = [interpreter(), "-m", "demo_game", *arguments, "--name", name, *pace, *files]
         self._processes[name] = _Process(name, whole, data / "report", data / "errors")

@@ -100,7 +100,7 @@ def clock() -> str:
             took.append(now() - began)
         return took
 
-    with failover.start_member(Hexhold(), create=True, bind="127.0.0.1") as member:
+    with failover.start_member(Hexhold(), create=True, bind="127.0.0.1", relay="") as member:
         return (
             f"resolution {min(steps) * 1_000:.4f} ms; a 1 ms sleep takes {_summary(member.run(sleep).result(30))}"
         )
@@ -127,9 +127,9 @@ def ipv6() -> str:
 
 
 def _measure_connection(address: str) -> str:
-    with failover.start_member(Hexhold(), create=True, bind=address) as host:
+    with failover.start_member(Hexhold(), create=True, bind=address, relay="") as host:
         ticket, began = host.invite().result(10), time.perf_counter()
-        with failover.start_member(Hexhold(), ticket=ticket, bind=address) as joiner:
+        with failover.start_member(Hexhold(), ticket=ticket, bind=address, relay="") as joiner:
             joined_s = time.perf_counter() - began
             round_trip = _summary(_times(lambda: joiner.read_barrier().result(10)))
     return f"joining takes {joined_s * 1_000:.0f} ms; a round trip to the host takes {round_trip}"

@@ -1,7 +1,7 @@
 """Interactive play in a terminal. The `help` command prints the rest of this docstring.
 
 Commands: ready, start, B3xC1 or b3 c1 (attack), end, say TEXT, bot hard, map small, turn 60, rounds 20, players 4,
-surrender, rematch, code (show a code for players on this network), alone (continue without missing players), quit
+surrender, rematch, code (show the code for joining), alone (continue without missing players), quit
 """
 
 from __future__ import annotations
@@ -17,9 +17,11 @@ from rich.console import Console
 
 import failover
 from demo_game.play.host_change_text import CAUSE_VERBS, WHY_WAIT, list_missing
+from demo_game.play.network_text import WITH_OPTION, CrashWarning, code_reach
 from demo_game.play.player import Player
 from demo_game.play.session import (
     INVITE_USES,
+    STATUS_POLL_INTERVAL_S,
     SessionConfig,
     close_lobby_codes,
     open_session,
@@ -130,6 +132,12 @@ def invitation_with(ticket: str) -> str:
     return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 
 
+def code_lines(code: str, relay: failover.RelayStatus | None) -> tuple[str, str]:
+    """Return a line with the short code, and a line that explains where the code works."""
+    where = "anywhere" if relay is not None and relay.is_connected else "on this network"
+    return f"Players {where} can join with the code:  {code}", f"  {code_reach(relay, WITH_OPTION)}"
+
+
 def _read_line() -> str:
     """Read a line from standard input.
 
@@ -161,6 +169,9 @@ class _TerminalPlayer:
         self.banner = ""
         self.invitation = ""
         """The joining instructions, shown below the board while the table is in the lobby."""
+        self._code, self._code_lines = "", ("", "")
+        """The short code that was last shown, and the lines that state the code and where it works."""
+        self._warning = CrashWarning()
         self._messages: deque[str] = deque(maxlen=LINES_KEPT)
         self._has_caught_up = False
         self._quorum_notice = ""
@@ -182,6 +193,7 @@ class _TerminalPlayer:
             if config.create:
                 nursery.start_soon(set_up_lobby, self.member, setup_commands, config.journal)
             nursery.start_soon(close_lobby_codes, self.member)
+            nursery.start_soon(self.watch_network)
             self.accepts_commands.set()
             await self.poll_table(solo)
 
@@ -196,7 +208,20 @@ class _TerminalPlayer:
         except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
             self.notify(f"  Could not create a code: {error}")
             return
-        self.notify(f"Players on this network can join with the code:  {code}")
+        self._code, self._code_lines = code, code_lines(code, self.member.status().relay)
+        for line in self._code_lines:
+            self.notify(line)
+
+    async def watch_network(self) -> None:
+        """Announce changes in where the open code works, and warn if one crash would pause the game."""
+        while True:
+            await trio.sleep(STATUS_POLL_INTERVAL_S)
+            status, invitation = self.member.status(), self.member.invitation
+            is_open = invitation is not None and invitation.code == self._code
+            if is_open and code_lines(self._code, status.relay) != self._code_lines:
+                await self.show_short_code()
+            if self._warning.update(status, trio.current_time()):
+                self._print(f"Warning: {self._warning.text}")
 
     def notify(self, text: str) -> None:
         """Print a message, and keep it visible below the board on later redraws."""
@@ -250,6 +275,7 @@ class _TerminalPlayer:
         width, height = self.console.size
         below = [self.invitation] if self.invitation and table.phase is Phase.LOBBY else []
         below += self._messages
+        below += [f"Warning: {self._warning.text}"] if self._warning.text else []
         below += self._quorum_notice.splitlines()
         rows = sum(1 + len(line) // width for line in below) + 2
         if self.console.is_terminal:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from demo_game.play.relay_setting import relay_error, with_key
 from demo_game.rules.palette import TEXT
 from demo_game.table.table import Phase
 from demo_game.window.drawing.frame_context import FrameContext
@@ -164,6 +165,8 @@ class Game:
         self.typed = ticket or ""
         opening, setup_commands = self._opener(ticket, solo, folder)
         opening = replace(opening, name=self.saved.settings.name or opening.name)
+        was_solo = any(game.solo and Path(game.folder) == opening.data.absolute() for game in self.saved.games())
+        opening = opening.without_internet() if solo or was_solo else self._with_saved_network(opening)
         before = tuple(self._links)
         self.link = Link(
             opening,
@@ -176,6 +179,16 @@ class Game:
         )
         self._links = [self.link, *before[:1]]
         self.go("opening")
+
+    def _with_saved_network(self, opening: SessionConfig) -> SessionConfig:
+        """Apply the saved relay and port mapping, unless the command line has set them."""
+        settings, relay = self.saved.settings, opening.relay
+        if relay is None and settings.relay.strip():
+            if relay_error(settings.relay, settings.relay_key):
+                self.toast("The relay in Settings is invalid, so this game does not use it.")
+            else:
+                relay = with_key(settings.relay, settings.relay_key) or None
+        return replace(opening, relay=relay, map_port=opening.map_port or settings.map_port)
 
     def leave_table(self, *, for_good: bool) -> None:
         """Disconnect from the game and return to the menu, which shows any connection error.

@@ -46,6 +46,8 @@ class DisplayOptions:
     probe: Path | None = None
     place: tuple[int, int] | None = None
     shots: Path | None = None
+    overrides: tuple[str, ...] = ()
+    """The network options that were given, which the settings dialog names; see `Saved.overrides`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +108,7 @@ def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: s
         raise OSError(f"cannot open a window: {text}; use --terminal or --headless") from error
 
     saved = Saved(first.auto)
+    saved.overrides = display.overrides
     saved.settings = replace(
         saved.settings,
         animation=display.animation or saved.settings.animation,

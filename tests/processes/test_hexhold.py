@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import os
 import re
+import select
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -92,7 +94,13 @@ def test_the_game_continues_when_the_host_quits_and_when_the_next_host_is_killed
 def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, observer):
     figures_file = tmp_path / "figures.json"
     command = [*GAME, "showcase", "--headless", "--players", "3", "--json", str(figures_file)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False)
+    with socket.socket(type=socket.SOCK_DGRAM) as relay:
+        relay.bind(("127.0.0.1", 0))
+        environment = os.environ | {"FAILOVER_RELAY": f"127.0.0.1:{relay.getsockname()[1]}"}
+        done = subprocess.run(
+            command, env=environment, capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False
+        )
+        assert not select.select([relay], [], [], 0)[0], "the showcase must not contact a relay"
     assert done.returncode == 0, done.stderr
     figures = json.loads(figures_file.read_text())
     for kind, verb in (("quits", "quit"), ("kills", "crashed"), ("freezes", "froze")):

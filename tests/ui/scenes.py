@@ -17,6 +17,7 @@ from typing import Any
 
 import failover
 from demo_game.play.home_folder import STORAGE
+from demo_game.play.network_text import ONLY_LINK
 from demo_game.play.recorder import GameRecorder
 from demo_game.play.session import SessionConfig as TableOpening
 from demo_game.replay.replay import Replay
@@ -46,6 +47,8 @@ from demo_game.window.screens.screen import Screen
 from demo_game.window.screens.statistics import StatisticsCard
 
 TICKET = "failover1-" + "K7QF3MDA22XYQZ5A" * 16
+RELAY = failover.RelayStatus("relay.example.org:7790", True, "", "203.0.113.9:50123", 23.4)
+RELAY_DOWN = replace(RELAY, is_connected=False, problem="the relay relay.example.org:7790 does not respond; check")
 LONG = "Wilhelmina Aurelia von Württemberg"[:32]
 NAMES = ("Ada", "Björn", "Chloé", "Дмитрий", "Ελευθερία Παπαδοπούλου του Νίκου", LONG, "W" * 32, "שרה אברהם")
 PLAIN = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")
@@ -69,6 +72,7 @@ class Played:
     ticket: str = ""
     code: str = ""
     code_error: str = ""
+    crash_warning: str = ""
     pending: Any = None
     pending_s: float = 1.0
     error: str = ""
@@ -237,6 +241,12 @@ def played(table: Table, **what: Any) -> Played:
     return link
 
 
+def with_relay(link: Played, relay: failover.RelayStatus) -> Played:
+    """Set the state of the link's relay, and return the link."""
+    link.status = replace(link.status, relay=relay)
+    return link
+
+
 def moved(link: Played, now: float, count: int = 1) -> Played:
     """Record `count` host migrations at time `now`, and return the link."""
     for number in range(count):
@@ -284,7 +294,9 @@ def shots() -> Iterator[Shot]:
     yield "menu-running-two", _with_running(2)
     yield "menu-running-many", _with_running(7)
     yield "running-games", _with_running(20, card=True)
-    yield "menu-error", _joined_in_vain
+    yield "menu-error", partial(_joined_in_vain, "K7QF-3MDA", "no game on this network has this short code")
+    yield "menu-error-no-relay", partial(_joined_in_vain, "T9XB-K7QF-3MDA", "no relay is set")
+    yield "menu-error-private", partial(_joined_in_vain, "K7QF-3MDA", "only private addresses")
     yield "menu-trouble", at(lambda g: Menu(g, "This game is already open in another window."), None)
     yield "menu-long-name", _long_name
     yield "opening", at(OpeningScreen, played(table_of(4, 0)))
@@ -308,6 +320,9 @@ def shots() -> Iterator[Shot]:
     )
     yield "lobby-by-mistake", _by_mistake(few)
     yield "lobby-full", at(Lobby, played(ready, ticket=TICKET, code="K7QF-3MDA"))
+    for name, code, relay in (("internet", "T9XB-K7QF-3MDA", RELAY), ("relay-down", "WWWW-WWWW-WWWW", RELAY_DOWN)):
+        yield f"lobby-{name}", at(Lobby, with_relay(played(few, ticket=TICKET, code=code), relay))
+    yield "lobby-only-link", at(Lobby, played(ready, ticket=TICKET, code="K7QF-3MDA", crash_warning=ONLY_LINK))
     yield "lobby-guest", at(Lobby, played(lobby_table, place=3, me=member_id(3), is_host=False))
     mine = with_turn_of(table_of(6, 61), 0)
     yield "board", at(Board, played(mine))
@@ -359,7 +374,13 @@ def shots() -> Iterator[Shot]:
     lobby_card = partial(Remove, member=member_id(1), name="Wilhelmina Fotheringham")
     yield "remove", at(Lobby, played(lobby_table), lobby_card)
     yield "network-gone", at(Board, _gone(played(full)), Network)
+    yield "network-relay", at(Board, with_relay(played(mine), RELAY), Network)
+    fragile = with_relay(moved(played(full, crash_warning=ONLY_LINK), -100.0, 8), RELAY_DOWN)
+    yield "network-relay-down", at(Board, fragile, Network)
+    yield "board-only-link", at(Board, played(mine, crash_warning=ONLY_LINK))
     yield "settings", at(Menu, None, SettingsCard)
+    yield "settings-relay", _with_settings(relay="relay.example.org", relay_key="sesame", map_port=True)
+    yield "settings-relay-invalid", _with_settings(relay="sesame@https://relay.example.org/")
     yield "pause", at(Board, played(mine), Pause)
     yield "toasts", _then(at(Board, played(mine)), _toast)
     yield "replay", _replay
@@ -461,11 +482,19 @@ def _by_mistake(table: Table) -> Callable[[Game], None]:
     return show
 
 
-def _joined_in_vain(game: Game) -> None:
-    game.link, game.typed = None, "K7QF-3MDA"
-    error = opening_error(failover.Unreachable("no game on this network has this short code; and more"))
-    game.show(Menu(game, error))
-    game.typed = "K7QF-3MDA"
+def _joined_in_vain(code: str, message: str, game: Game) -> None:
+    game.link, game.typed = None, code
+    game.show(Menu(game, opening_error(failover.Unreachable(message))))
+    game.typed = code
+
+
+def _with_settings(**settings: Any) -> Callable[[Game], None]:
+    def show(game: Game) -> None:
+        game.link, game.saved.settings = None, replace(game.saved.settings, **settings)
+        game.show(Menu(game))
+        game.open_overlay(SettingsCard(game))
+
+    return show
 
 
 def _long_name(game: Game) -> None:

@@ -55,7 +55,7 @@ def test_text_fits_its_allotted_width_and_stays_on_the_page(screens, size: str) 
 MAY_BE_CUT = (
     *NAMES,
     "failover1-",
-    "K7QF-3MDA or",
+    "T9XB-K7QF-3MDA or",
     "Joining the",
     "No games found yet. Searching",
     "Opening the",

@@ -19,6 +19,7 @@ from typing import Any, TypeVar
 import failover
 from demo_game.play.home_folder import STORAGE, has_game, remove_game
 from demo_game.play.host_function import server
+from demo_game.play.network_text import CrashWarning
 from demo_game.play.player import Player
 from demo_game.play.recorder import GameRecorder
 from demo_game.play.session import SessionConfig
@@ -76,6 +77,7 @@ class Link:
         self.is_closed = False
         self.host_changes = HostChanges()
         self._status_poll = StatusPoll()
+        self._crash_warning = CrashWarning()
         self.toasts: list[str] = []
         """Messages that are waiting to be shown to the player. The window takes them from this list."""
         self.spectates = False
@@ -128,6 +130,8 @@ class Link:
             "port": opening.port,
             "bind": opening.bind,
             "addresses": opening.addresses,
+            "relay": opening.relay,
+            "settings": failover.Settings(port_mapping=opening.map_port),
             "wake": self._wake,
         }
         is_new = not has_game(opening.data)
@@ -205,6 +209,11 @@ class Link:
     def status(self) -> failover.Status | None:
         """The member's latest status, or None before the first status arrives."""
         return self._status_poll.status
+
+    @property
+    def crash_warning(self) -> str:
+        """A warning if one crash would pause the game although three or more players are connected, or ""."""
+        return self._crash_warning.text
 
     @property
     def agreement(self) -> Agreement:
@@ -402,10 +411,17 @@ class Link:
         changed |= messages is not None
         changed |= self._status_poll.poll(self._member, self.host_changes, now, self._wake_when_done)
         changed |= self._invitation.poll(self._member, self.table, solo=self.solo)
+        changed |= self._update_crash_warning(now)
         self._unreliable_messages(self._member, now)
         self._keep_replay(table)
         self._send_automatic_commands(now)
         return changed
+
+    def _update_crash_warning(self, now: float) -> bool:
+        before = self.crash_warning
+        if self.status is not None and self._crash_warning.update(self.status, now):
+            self.toasts.append(self.crash_warning)
+        return self.crash_warning != before
 
     def _on_event(self, event: failover.Event, now: float) -> None:
         self.host_changes.on_event(event, self.table, now)

@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 import failover
+from demo_game.play.join_errors import explain_unreachable
+from demo_game.play.network_text import IN_SETTINGS
 from demo_game.window.member.requests import one_line
-
-_NO_CODE = "no game on this network has this short code"
-"""The start of the library's error message for an unknown short code.
-
-`opening_error` recognizes the error by this text. Update the constant if the library's wording changes.
-"""
 
 
 def opening_error(error: Exception) -> str:
@@ -19,10 +15,7 @@ def opening_error(error: Exception) -> str:
             return "There is no saved game to resume."
         case failover.StorageInUse():
             return "This game is already open in another window."
-        case failover.Unreachable() if str(error).startswith(_NO_CODE):
-            return (
-                "No game on this network matches that code. Check the code, or ask for a ticket, which "
-                "also works from other networks."
-            )
+        case failover.Unreachable():
+            return explain_unreachable(str(error), IN_SETTINGS) or one_line(error)
         case _:
             return one_line(error)

@@ -9,7 +9,7 @@ import json
 import secrets
 import time
 from contextlib import suppress
-from dataclasses import asdict, dataclass, fields, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
@@ -42,6 +42,11 @@ class Settings:
     map: int = 1
     learned: int = 0
     """The player's progress through the hints that are shown to beginners; see `screens.advice`."""
+    relay: str = field(default="", repr=False)
+    """The relay as the player entered it, which may be invalid if the file was edited. Empty if there is none."""
+    relay_key: str = field(default="", repr=False)
+    map_port: bool = False
+    """Whether to ask the router to forward the game's port."""
 
     @property
     def animation_s(self) -> float:
@@ -79,6 +84,8 @@ class Saved:
     def __init__(self, folder: Path | None = None) -> None:
         self.folder = folder or home()
         self.settings = self._settings()
+        self.overrides: tuple[str, ...] = ()
+        """The command-line options that take precedence over the saved network settings in this run."""
 
     def read(self, name: str) -> Any:
         """Return the parsed contents of a JSON file, or None if the file is missing or invalid."""

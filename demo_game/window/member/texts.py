@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from demo_game.play.network_text import relay_problem
 from demo_game.rules.bots import Skill
 from demo_game.table.table import AWAY_MS, MISSED_MAX, Phase, Seat, Standing, Table
 
@@ -81,13 +82,24 @@ def next_host(status: failover.Status) -> tuple[str, str] | None:
     return first.name, ", ".join(reasons)
 
 
+def relay_state(relay: failover.RelayStatus | None) -> str:
+    """Return one line about the relay for the network dialog."""
+    if relay is None:
+        return "No relay. Codes work on this network only."
+    if not relay.is_connected:
+        cause, remedy = relay_problem(relay.problem) or (relay.problem, "")
+        return f"Not connected to {relay.name}: {cause}. {remedy}".rstrip()
+    ping = f" · {relay.round_trip_ms:.0f} ms ping" if relay.round_trip_ms is not None else ""
+    return f"Relay {relay.name} · connected{ping}"
+
+
 def status_summary(status: failover.Status) -> tuple[object, ...]:
     """Return the parts of a status that are displayed. The window redraws when this value changes."""
     machines = (
         (m.name, role_of(m), m.hint // 16, None if m.round_trip_ms is None else round(m.round_trip_ms))
         for m in status.members
     )
-    return (status.host, status.next_hosts, *machines)
+    return (status.host, status.next_hosts, status.relay and status.relay.problem, *machines)
 
 
 def fitness_percent(hint: int) -> int:

@@ -8,9 +8,11 @@ from __future__ import annotations
 import time
 from functools import lru_cache
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import segno
 
+from demo_game.play.network_text import IN_SETTINGS, code_reach
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES
 from demo_game.rules.palette import AMBER, CARD, GREEN, LEAF, QUIET, ROW, SEATS
@@ -30,6 +32,10 @@ from demo_game.window.screens.rules_card import Rules
 from demo_game.window.screens.running_games import rejoin, rejoin_button, running_games
 from demo_game.window.screens.screen import Screen, ScreenContext
 
+if TYPE_CHECKING:
+    import failover
+
+CODE_SIZES = (29.0, 25.0, 21.0)
 TURNS_S = (0, 15, 30, 45, 60, 90, 120, 300, 600)
 REJOIN_OFFER_S = 43_200.0
 """For this many seconds (12 hours) after the player leaves a game, new lobbies offer to rejoin it."""
@@ -75,7 +81,12 @@ class Lobby(Screen):
         self._chat.draw(page, Box(left + 908, top + 366, 292, 256), self.fields["chat"])
         self._foot(page, Box(left, top + 638, 1200, 58))
         above = Box(left + 600, top + 42, 600, 52)
-        if not banner(page, self._context, above) and self._previous_game is not None and self._is_empty:
+        if banner(page, self._context, above):
+            return page
+        if link.crash_warning:
+            page.panel(above, shapes.mixed(CARD, AMBER, 12))
+            page.paragraph(link.crash_warning, above.inset(16, 4), 15.0, AMBER, layer=2)
+        elif self._previous_game is not None and self._is_empty:
             rejoin_button(page, "back", above, self._previous_game)
         return page
 
@@ -163,30 +174,31 @@ class Lobby(Screen):
             page.button("invite", Box(inner.x, inner.bottom - 50, 260, 50), "Create a code and ticket")
             return
         if link.code:
-            chip = Box(inner.x, inner.y + 34, 236, 54)
-            page.panel(chip, LEAF)
-            page.write(link.code, *chip.middle, 29.0, room=chip.width - 16, bold=True, anchor="center", layer=2)
-            hint = Box(chip.right + 12, chip.y + 7, room - chip.width - 12, 44)
-            page.paragraph("Same network only", hint, 14.0, QUIET)
+            self._code(page, Box(inner.x, inner.y + 30, room, 106), link.code, link.status)
         else:
             page.paragraph(
-                f"No code available. {link.code_error}", Box(inner.x, inner.y + 34, room, 60), 15.0, AMBER
+                f"No code available. {link.code_error}", Box(inner.x, inner.y + 34, room, 90), 15.0, AMBER
             )
-        page.write(
-            "Ticket for remote players (Ctrl+C to copy)",
-            inner.x,
-            inner.y + 112,
-            14.0,
-            QUIET,
-            room=room,
-        )
-        chip = Box(inner.x, inner.y + 130, room - 96, 44)
+        chip = Box(inner.x, inner.bottom - 46, room - 136, 52)
         page.panel(chip, ROW, radius=8.0)
         page.write(link.ticket, chip.x + 12, chip.middle[1], 14.0, QUIET, room=chip.width - 24, layer=2)
-        page.button("copy", Box(chip.right + 10, chip.y, 86, 44), "Copy", size=15.0)
+        page.button("copy", Box(chip.right + 10, chip.y, 126, chip.height), "Copy ticket", "Ctrl+C", size=15.0)
         square = Box(inner.right - 184, inner.y, 184, 184)
         page.panel(square, (255, 255, 255), radius=6.0)
         page.draw(qr(link.ticket, square.x + 5, square.y + 5, square.width - 10), 2)
+
+    def _code(self, page: Page, box: Box, code: str, status: failover.Status | None) -> None:
+        """Draw the short code, and below it where the code works."""
+        chip = Box(box.x, box.y, box.width, 44)
+        page.panel(chip, LEAF)
+        # A code with many wide letters needs a smaller font, because a truncated code is useless.
+        room = chip.width - 16
+        size = next((each for each in CODE_SIZES if page.frame_context.measure(code, each, True) <= room), 18.0)
+        page.write(code, *chip.middle, size, room=room, bold=True, anchor="center", layer=2)
+        if status is not None:
+            colour = QUIET if status.relay is None else GREEN if status.relay.is_connected else AMBER
+            note = Box(box.x, chip.bottom + 4, box.width, box.bottom - chip.bottom - 4)
+            page.paragraph(code_reach(status.relay, IN_SETTINGS), note, 14.0, colour, gap=1.35)
 
     # --- game options ---
 

@@ -110,7 +110,7 @@ class Menu(Screen):
         page.write("Join a game", inner.x, inner.y + 8, 22.0, room=300, bold=True)
         page.write("Short code or ticket", inner.x, inner.y + 44, 15.0, QUIET, room=inner.width)
         field = Box(inner.x, inner.y + 60, inner.width - 120, 44)
-        page.field("ticket", field, self.fields["ticket"], "K7QF-3MDA or failover1-…")
+        page.field("ticket", field, self.fields["ticket"], "T9XB-K7QF-3MDA or failover1-…")
         enabled = bool(self.fields["ticket"].text.strip())
         page.button("join", Box(inner.right - 108, field.y, 108, 44), "Join", kind="main", enabled=enabled)
         y = field.bottom + 30

@@ -1,4 +1,4 @@
-"""The network dialog: cluster members, the likely next host and recent host migrations."""
+"""The network dialog: cluster members, the relay, the likely next host and recent host migrations."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Network(Card):
 
     name = "network"
     heading = "Network"
-    size = (1100.0, 640.0)
+    size = (1100.0, 670.0)
 
     def fill(self, page: Page, box: Box) -> None:
         link = self.context.link
@@ -43,10 +43,21 @@ class Network(Card):
         colour = GREEN if following else AMBER
         page.write(text, box.right, y, 15.0, colour, room=box.width - 520, anchor="right", layer=2)
         survives = status.failures_survived
-        if survives is not None:
-            many = f"{survives} crash{'' if survives == 1 else 'es'} at a time" if survives > 0 else "0 crashes"
-            page.write(f"Tolerates {many}.", box.right, y + 22, 15.0, QUIET, room=400, anchor="right", layer=2)
-        self._migrations(page, Box(box.x, y + 52, box.width, box.bottom - y - 52))
+        many = f"{survives} crash{'' if survives == 1 else 'es'} at a time" if survives > 0 else "0 crashes"
+        page.write(f"Tolerates {many}.", box.right, y + 22, 15.0, QUIET, room=400, anchor="right", layer=2)
+        is_down = status.relay is not None and not status.relay.is_connected
+        page.write(
+            texts.relay_state(status.relay),
+            box.x,
+            y + 44,
+            15.0,
+            AMBER if is_down else QUIET,
+            room=box.width,
+            layer=2,
+        )
+        if link.crash_warning:
+            page.write(link.crash_warning, box.x, y + 66, 15.0, AMBER, room=box.width, layer=2)
+        self._migrations(page, Box(box.x, y + 96, box.width, box.bottom - y - 96))
 
     def _members(self, page: Page, box: Box, status: failover.Status) -> None:
         columns = (0, 250, 330, 450, 560, 650, 740)

@@ -14,6 +14,7 @@ from demo_game.table.table import Phase, playing
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.member.saved import ANIMATIONS
 from demo_game.window.screens.cards import Card
+from demo_game.window.screens.internet_settings import InternetSettings
 from demo_game.window.screens.rules_card import Rules
 from demo_game.window.screens.screen import ScreenContext
 
@@ -24,11 +25,16 @@ VOLUME_MAX = 10
 
 
 class SettingsCard(Card):
-    """The dialog for sound, animation and display settings."""
+    """The dialog for sound, animation, display and internet settings."""
 
     name = "settings"
     heading = "Settings"
-    size = (640.0, 420.0)
+    size = (700.0, 640.0)
+
+    def __init__(self, context: ScreenContext) -> None:
+        super().__init__(context)
+        self._internet = InternetSettings(context.saved)
+        self.fields = self._internet.fields
 
     def fill(self, page: Page, box: Box) -> None:
         settings = self.context.saved.settings
@@ -40,22 +46,40 @@ class SettingsCard(Card):
             ("fullscreen", "Full screen", "On" if settings.fullscreen else "Off"),
         )
         for number, (name, label, value) in enumerate(rows):
-            page.choice(name, Box(box.x, box.y + 8 + 54 * number, box.width, 40), label, value)
+            page.choice(name, Box(box.x, box.y + 48 * number, box.width, 40), label, value)
         hint = "Reduced motion turns off dice rolling and pulsing. Every color also has its own symbol."
-        page.paragraph(hint, Box(box.x, box.y + 240, box.width, 60), 15.0, QUIET)
+        page.paragraph(hint, Box(box.x, box.y + 192, box.width, 44), 15.0, QUIET)
+        page.write("Internet play", box.x, box.y + 260, 20.0, room=300, bold=True)
+        self._internet.draw(page, Box(box.x, box.y + 286, box.width, box.height - 286))
 
     def act(self, name: str) -> None:
         saved, settings = self.context.saved, self.context.saved.settings
         what, _, sign = name.partition(" ")
+        if not self._internet.save() and name == "close":
+            return  # stay open to show the error; a second press discards the invalid relay
         if what == "volume":
             self._step_volume(1 if sign == "+" else -1)
-        elif what in ("low_motion", "fullscreen"):
+        elif what in ("low_motion", "fullscreen", "map_port"):
             saved.change(**{what: not getattr(settings, what)})
         elif what == "animation":
             step = 1 if sign == "+" else -1
             saved.change(animation=ANIMATIONS[(ANIMATIONS.index(settings.animation) + step) % len(ANIMATIONS)])
         else:
             super().act(name)
+
+    def enter(self, name: str) -> None:
+        del name
+        if self._internet.save():
+            self.context.focus = ""
+
+    def key(self, key: str) -> bool:
+        """Save the relay before Esc closes the dialog, and stay open once if the relay is invalid."""
+        return key == "escape" and not self._internet.save()
+
+    def step(self, now: float) -> bool:
+        """Save the relay once the player has left its fields."""
+        del now
+        return self.context.focus not in self.fields and not self._internet.save()
 
     def _step_volume(self, by: int) -> None:
         """Raise or lower the volume by one 10% step, where 0% turns sound off, and play a sample sound."""

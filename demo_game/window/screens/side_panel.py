@@ -112,6 +112,8 @@ class SidePanel:
         problem, names = texts.network_problem(link.status)
         if link.host_changes.quorum is not None:
             problem, names = "game paused", ()
+        elif link.crash_warning and not problem:
+            problem = "one weak link"
         lit = page.target("network", row)
         page.panel(row, mixed(ROW, TEXT, 12) if lit else ROW, radius=8.0)
         page.draw(shapes.disc(row.x + 16, row.middle[1], 4.5, ink(AMBER if problem else GREEN)), 2)

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -58,6 +59,9 @@ class Member:
         self.code_open.append((trio.current_time(), True))
         return "K7QF-3MDA"
 
+    def status(self) -> SimpleNamespace:
+        return SimpleNamespace(relay=None, members=(), failures_survived=0)
+
     def close_short_code(self) -> None:
         self.code_open.append((trio.current_time(), False))
 
@@ -101,7 +105,8 @@ def said(
 
 def test_headless_host_prints_its_ticket_and_offers_a_code_until_the_game_starts(tmp_path, monkeypatch):
     lines, member, journal = said(monkeypatch, tmp_path)
-    assert lines == ["Ticket: failover1-abc", "Short code: K7QF-3MDA"]
+    assert lines[:2] == ["Ticket: failover1-abc", "Short code: K7QF-3MDA"]
+    assert lines[2].startswith("Works on this network only.") and "--relay" in lines[2]
     (opened, is_open), (closed, is_still_open) = member.code_open
     assert is_open and not is_still_open and opened < 1.0 and 0 <= closed - PLAY_AT_S < 1.0
     assert [record["code"] for record in journal if record["kind"] == "code"] == ["K7QF-3MDA"]

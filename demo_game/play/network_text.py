@@ -1,0 +1,68 @@
+"""Wording for the reach of a short code and for a fragile network, shared by the window and the terminal."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import failover
+
+IN_SETTINGS, WITH_OPTION = "in Settings", "with --relay"
+"""How a player sets the relay in the window and on the command line, as the end of "set a relay ..."."""
+WARN_AFTER_S = 5.0
+"""How long a game must be unable to survive a crash before the players are warned.
+
+That state is normal for a moment after a player has joined or left, until the cluster has chosen new voters.
+"""
+ONLY_LINK = (
+    "One player is the only link between the others. If they drop out, the game pauses. A relay fixes this."
+)
+TOO_MANY_OFFLINE = "Too many players are offline. If one more drops out, the game pauses."
+
+_RELAY_PROBLEMS = (
+    ("did not accept the access key", "the relay rejected the access key", "Ask its owner for the key."),
+    ("is full", "the relay is full", "Try again later."),
+    ("has too many players", "the relay has too many players from this network", "Try again later."),
+    ("refused this computer", "the relay refused this computer", "Ask its owner."),
+    ("cannot resolve the relay", "the relay was not found", "Check its name and your internet connection."),
+    ("does not respond", "the relay is not responding", "Check its name, and ask its owner if it is running."),
+)
+"""Each entry is a phrase from the library's message, the cause in a player's words, and the remedy."""
+
+
+def relay_problem(message: str) -> tuple[str, str] | None:
+    """Return the cause and the remedy if a message from the library reports a problem with the relay."""
+    found = ((cause, remedy) for phrase, cause, remedy in _RELAY_PROBLEMS if phrase in message)
+    return next(found, None) if "the relay " in message else None
+
+
+def code_reach(relay: failover.RelayStatus | None, how: str) -> str:
+    """Describe where the short code works. `how` is `IN_SETTINGS` or `WITH_OPTION`."""
+    if relay is None:
+        return f"Works on this network only. To play over the internet, set a relay {how} and host a new game."
+    if relay.is_connected:
+        return f"Works over the internet, for friends who set the relay {relay.name}."
+    cause, remedy = relay_problem(relay.problem) or (relay.problem, "")
+    return f"Works only on this network right now: {cause}. {remedy}".rstrip()
+
+
+class CrashWarning:
+    """Warns when a game with three or more connected players would not survive the loss of one of them."""
+
+    def __init__(self) -> None:
+        self.text = ""
+        """`ONLY_LINK`, `TOO_MANY_OFFLINE`, or "" if there is nothing to warn about."""
+        self._since: float | None = None
+
+    def update(self, status: failover.Status, now: float) -> bool:
+        """Update `text` from the member's status, and return True if there is a new warning to announce."""
+        before = self.text
+        players = sum(each.is_connected and each.kind != "witness" for each in status.members)
+        if status.failures_survived != 0 or players < 3:
+            self._since, self.text = None, ""
+        elif self._since is None:
+            self._since = now
+        elif now - self._since >= WARN_AFTER_S:
+            is_voter_offline = any(each.votes and not each.is_connected for each in status.members)
+            self.text = TOO_MANY_OFFLINE if is_voter_offline else ONLY_LINK
+        return self.text not in ("", before)
