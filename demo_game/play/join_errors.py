@@ -16,10 +16,6 @@ _DIAGNOSES = (
         "set a relay, and send you the 12-character code or a ticket.",
     ),
     (
-        "a different short code is open",
-        "That code does not match any game on this network. Check it for typos, or ask for a new code.",
-    ),
-    (
         "no relay is set",
         "That is an internet code, but you have no relay set. Set the host's relay {how}, or ask for a ticket.",
     ),
