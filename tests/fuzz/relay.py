@@ -1,12 +1,15 @@
-"""Fuzz targets for the relay server, and for a joiner's client that faces a malicious relay."""
+"""Fuzz targets for the relay's parsers and its server, and for a joiner's client that faces a malicious relay."""
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from failover.errors import BadAddress, BadTicket, MalformedBytes
 from failover.net.addresses import Address
 from failover.net.datagram import DATAGRAM_SIZE_MAX
-from failover.net.lan import short_code_exchange
+from failover.net.lan import short_code_exchange, short_code_text
 from failover.net.lan.short_code_relay import CodeLookup
-from failover.net.relay import protocol
+from failover.net.relay import names, protocol
 from failover.net.relay.protocol import TARGET_SIZE, Operation
 from failover.net.relay.quotas import Limits
 from failover.net.relay.slots import CLAIMS_PER_CLIENT_MAX
@@ -20,6 +23,32 @@ SPOOFED = Address("11.9.9.9", 5000)
 SLOT, TOKEN = b"\0\0\0\1", b"t" * 16
 RAW, MUTATED, SEALED, WAIT, REGISTER = range(5)
 WAITS_S = (0.05, 1.0, 11.0)
+_SESSION = protocol.Session(bytes(32), bytes(4), bytes(16), is_client=False)
+
+
+def parsers(data: bytes) -> None:
+    """Fuzz the parsers of datagrams, relay names and internet codes. Accepted input must round-trip."""
+    with suppress(MalformedBytes):
+        kind, fields = protocol.split_untrusted(data)
+        assert protocol.pack(kind, *fields) == data
+    if protocol.is_sealed(data):
+        with suppress(MalformedBytes):
+            raise AssertionError(f"a forgery was accepted: {_SESSION.open_untrusted(data)}")
+    text = data.decode(errors="surrogateescape")
+    parsed: tuple[names.RelayName, ...] = ()
+    with suppress(BadAddress):
+        parsed = names.parse_list(text)
+    assert all(names.parse(str(each)).host == each.host for each in parsed)
+    with suppress(BadTicket):
+        slot, code = short_code_text.split(text)
+        assert len(code) == len(CODE) and (slot is None or int.from_bytes(slot, "big") < 2**20)
+
+
+def parser_seeds() -> list[bytes]:
+    """Return a datagram of each size, some relay names and a code."""
+    sizes = (96, 68, 100, 67, 32, 45, 32)
+    datagrams = [bytes([kind, 1]).ljust(size, b"\0") for kind, size in zip(protocol.TYPES, sizes, strict=True)]
+    return [*datagrams, b"key@relay.example.org:7790, [2001:db8::1]:5; 203.0.113.5 ::1", b"t9xb k7qf-3mda"]
 
 
 def _mutated(feed: Feed, world: RelayWorld) -> bytes:

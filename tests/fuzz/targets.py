@@ -112,6 +112,7 @@ TARGETS = {
     "stored_snapshots": Target(snapshots.stored, snapshots.seeds, 400, share=2),
     "giver": Target(exchanges.giver, exchanges.giver_seeds, 2_000, share=2),
     "seeker": Target(exchanges.seeker, exchanges.seeker_seeds, 4_000, share=2),
+    "relay_parsers": Target(relay.parsers, relay.parser_seeds, 200),
     "relay_server": Target(relay.server, relay.server_seeds, 3_000, share=4),
     "relay_client": Target(relay.client, relay.client_seeds, 3_000, share=2),
     "lister": Target(exchanges.lister, exchanges.lister_seeds, 6_000),
