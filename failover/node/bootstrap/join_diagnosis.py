@@ -54,7 +54,7 @@ def describe_no_response(
         )
     if all(ip_of(address).is_loopback for address in addresses):
         return f"{start}; this ticket works only on the computer that created it; {checks}"
-    private = "this ticket contains only private addresses, so it works only on the same network"
+    private = "this ticket contains only private addresses (behind a NAT), so it works only on the same network"
     if not any(_is_nearby(address, own) for address in addresses for own in transport.local_addresses):
         private += ", and this computer seems to be on another one"
     return f"{start}; {private}; to play over the internet, {_USE_A_RELAY}; on the same network, {checks}"
