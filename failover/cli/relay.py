@@ -5,11 +5,10 @@ from __future__ import annotations
 import logging
 import os
 import signal
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 import click
-import trio
 
 from failover.cli.log_options import configure_logging, log_options
 from failover.errors import BadAddress, PortInUse
@@ -99,16 +98,10 @@ def relay(
     except (BadAddress, PortInUse) as error:
         raise click.ClickException(str(error)) from None
     with closing(transport):
-        server = RelayServer(
-            transmit=transport.send,
-            entropy=os.urandom,
-            now=system_clock(),
-            access_key=access_key_of(key),
-            limits=limits,
-        )
+        server = RelayServer(entropy=os.urandom, now=system_clock(), access_key=access_key_of(key), limits=limits)
         if metrics is not None:
             _serve_metrics(metrics, server, transport)
-        trio.run(_run, server, transport, "an access key is required" if key else "any game may use it")
+        _run(server, transport, "an access key is required" if key else "any game may use it")
 
 
 def _access_key() -> str:
@@ -136,25 +129,19 @@ def _serve_metrics(text: str, server: RelayServer, transport: UdpTransport) -> N
     log.info("serving metrics at http://%s/metrics", address)
 
 
-async def _run(server: RelayServer, transport: UdpTransport, access: str) -> None:
-    with trio.open_signal_receiver(*_SIGNALS) as signals:
+def _run(server: RelayServer, transport: UdpTransport, access: str) -> None:
+    """Serve until a signal arrives. Only a periodic summary is logged, so that a flood cannot fill the disk."""
+    with suppress(KeyboardInterrupt):
+        for number in _SIGNALS:
+            signal.signal(number, signal.default_int_handler)
         log.info("the relay is listening on UDP %s; %s", transport.address, access)
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(serve, server, transport, system_clock)
-            nursery.start_soon(_report, server)
-            await anext(signals)
-            nursery.cancel_scope.cancel()
+        while True:
+            serve(server, transport, system_clock, until=system_clock() + REPORT_INTERVAL_S)
+            log.info(
+                "%d members, %d open codes; since the start, %.1f MB forwarded and %d datagrams dropped",
+                server.client_count,
+                server.slot_count,
+                server.forwarded_bytes / 1e6,
+                server.dropped.total(),
+            )
     log.info("the relay has stopped; games reconnect when it starts again")
-
-
-async def _report(server: RelayServer) -> None:
-    """Log a summary periodically. Nothing is logged per datagram, so a flood cannot fill the disk."""
-    while True:
-        await trio.sleep(REPORT_INTERVAL_S)
-        log.info(
-            "%d members, %d open codes; since the start, %.1f MB forwarded and %d datagrams dropped",
-            server.client_count,
-            server.slot_count,
-            server.forwarded_bytes / 1e6,
-            server.dropped.total(),
-        )

@@ -38,6 +38,8 @@ DATAGRAM_READ_SIZE = 2048
 
 It exceeds the largest valid datagram, so that an oversized one is detected rather than truncated to a valid size.
 """
+_new_tuple = tuple.__new__
+"""Creates an `Address` without calling its constructor, which is written in Python and takes twice as long."""
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 _LINUX_IP_MTU_DISCOVER, _LINUX_IP_PMTUDISC_PROBE = 10, 3
 _LINUX_IPV6_MTU_DISCOVER = 23
@@ -134,8 +136,9 @@ class UdpTransport:
                 continue
             ip = name[0]
             if self._is_ipv6:
-                ip = _plain(ip)
-            return data, Address(ip, name[1])
+                # Convert an IPv4-mapped address (::ffff:1.2.3.4) to plain IPv4, and strip any IPv6 scope ID.
+                ip = ip[7:] if ip[:7] == "::ffff:" and "." in ip else ip.partition("%")[0]
+            return data, _new_tuple(Address, (ip, name[1]))
         return None
 
     async def wait_readable(self) -> None:
@@ -227,13 +230,6 @@ def _set_options(opened: socket.socket, *, is_dual: bool) -> None:
             opened.setsockopt(level, option, value)
         except OSError:
             continue
-
-
-def _plain(ip: str) -> str:
-    """Convert an IPv4-mapped address (::ffff:1.2.3.4) to plain IPv4, and strip any IPv6 scope ID."""
-    if ip.startswith("::ffff:") and "." in ip:
-        return ip[7:]
-    return ip.partition("%")[0]
 
 
 def _routed_ips(families: list[socket.AddressFamily]) -> list[str]:

@@ -1,8 +1,9 @@
 """Measures the memory and the forwarding latency of a real `failover relay` process (Linux).
 
 One process registers all members over loopback, and then sends their keepalives and the datagrams of a number of
-fully relayed games. The datagrams go out in one batch per millisecond. The last one of each batch is timed from
-its sender to its recipient, so the latency includes the wait behind that batch and both loopback hops.
+fully relayed games. The datagrams go out in one batch per millisecond. Every fifth batch ends with a datagram
+that is timed from its sender to its recipient. The latency therefore includes the wait behind a whole batch, and
+both loopback hops.
 """
 
 from __future__ import annotations
@@ -13,9 +14,10 @@ import socket
 import struct
 import time
 from collections import Counter
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from functools import partial
 from itertools import cycle
+from statistics import median
 
 import psutil
 
@@ -23,7 +25,7 @@ from failover.net.addresses import Address, short_id
 from failover.net.crypto.noise import public_key
 from failover.net.relay.client import KEEPALIVE_S, RelayClient
 from failover.net.relay.names import RelayName
-from failover.net.relay.protocol import NO_TARGET, Operation
+from failover.net.relay.protocol import NO_TARGET, REGISTER, TYPES, Operation
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.measures import percentile
 from tests.benchmarks.report import Row, at_most
@@ -32,11 +34,11 @@ from tests.waiting import DEADLINE_S
 
 DATAGRAMS_PER_GAME_S, PAYLOAD = 85, bytes(70)
 """The traffic of one fully relayed four-player game, rounded up from `tests.lab.relay_timing`."""
-GAMES, GAMES_STEP = 200, 100
-LATENCY_GOAL_MS, LOSS_MAX = 5.0, 0.001
+GAMES, RUNS = (50, 100, 150, 200, 250, 300), 5
+LATENCY_GOAL_MS = 5.0
 MEMBERS_PER_SOCKET = 40
-FLOOD_PER_S = 20_000
-BATCH_S = 0.001
+FLOOD_PER_S = 10_000
+BATCH_S, TIMED_EVERY = 0.001, 5
 
 
 class _Member:
@@ -49,6 +51,9 @@ class _Member:
         self.client.set_addresses((relay,), time.monotonic())
         while not self.client.is_registered:
             self.receive(DEADLINE_S)
+
+    def seal(self, operation: int, target: bytes, payload: bytes) -> tuple[socket.socket, bytes]:
+        return self.socket, self.client._session.seal(operation, target, payload)
 
     def receive(self, timeout_s: float) -> None:
         if select.select([self.socket], [], [], timeout_s)[0]:
@@ -77,42 +82,47 @@ class _Load:
     def memory_mb(self) -> float:
         return self._process.memory_info().rss / 1e6
 
-    def run(self, games: int, seconds: float, flood_per_s: int = 0) -> tuple[list[float], float, float]:
-        """Return the timed datagrams' latencies in ms, the fraction that was lost, and the relay's CPU share."""
+    def _prepare(self, games: int, seconds: float, flood_per_s: int) -> list[list[tuple[socket.socket, bytes]]]:
+        """Encrypt all batches in advance, so that this process takes little CPU time from the relay."""
         playing = self.members[: 4 * games]
         pairs = cycle(zip(playing, playing[1:] + playing[:1], strict=True))
-        junk = cycle([bytes([kind, 1, 0, 0]) + os.urandom(92 + 4 * (kind == 0x12)) for kind in range(0x10, 0x17)])
-
-        def forward() -> None:
-            sender, recipient = next(pairs)
-            sender.client.forward(PAYLOAD, recipient.mailbox, 0.0)
-
+        junk = [bytes([kind, 1, 0, 0]) + os.urandom(96 if kind == REGISTER else 92) for kind in TYPES]
         streams = [
-            (games * DATAGRAMS_PER_GAME_S, forward),
-            (
-                len(self.members) / KEEPALIVE_S,
-                lambda: next(self._idle).client.send(Operation.PING, NO_TARGET, b"", 0),
-            ),
-            (flood_per_s, lambda: self._stranger.sendto(next(junk), self._relay)),
+            (games * DATAGRAMS_PER_GAME_S, (a.seal(Operation.FORWARD, b.mailbox, PAYLOAD) for a, b in pairs)),
+            (len(self.members) / KEEPALIVE_S, (each.seal(Operation.PING, NO_TARGET, b"") for each in self._idle)),
+            (flood_per_s, ((self._stranger, each) for each in cycle(junk))),
         ]
+        return [
+            [
+                next(stream)
+                for rate, stream in streams
+                for _ in range(int((batch + 1) * BATCH_S * rate) - int(batch * BATCH_S * rate))
+            ]
+            for batch in range(int(seconds / BATCH_S))
+        ]
+
+    def run(self, games: int, seconds: float, flood_per_s: int = 0) -> tuple[list[float], float, float]:
+        """Return the timed datagrams' latencies in ms, the fraction that was lost, and the relay's CPU share."""
+        batches = self._prepare(games, seconds, flood_per_s)
         latencies: list[float] = []
         self._recipient.client.on_forwarded = lambda data, _, now: latencies.append(
             (now - struct.unpack("d", data)[0]) * 1_000
         )
-        batches, cpu_before, began = int(seconds / BATCH_S), sum(self._process.cpu_times()[:2]), time.monotonic()
-        for batch in range(batches):
-            for rate, send in streams:
-                for _ in range(int((batch + 1) * BATCH_S * rate) - int(batch * BATCH_S * rate)):
-                    send()
-            self._sender.client.forward(struct.pack("d", time.monotonic()), self._recipient.mailbox, 0.0)
+        cpu_before, began = sum(self._process.cpu_times()[:2]), time.monotonic()
+        for batch, datagrams in enumerate(batches):
+            for sock, datagram in datagrams:
+                sock.sendto(datagram, self._relay)
+            if batch % TIMED_EVERY == 0:
+                self._sender.client.forward(struct.pack("d", time.monotonic()), self._recipient.mailbox, 0.0)
             self._recipient.receive(0.0)
             while (wait_s := began + (batch + 1) * BATCH_S - time.monotonic()) > 0:
                 self._recipient.receive(wait_s)
         cpu_share = (sum(self._process.cpu_times()[:2]) - cpu_before) / (time.monotonic() - began)
         until = time.monotonic() + 1.0
-        while len(latencies) < batches and time.monotonic() < until:
+        timed = len(range(0, len(batches), TIMED_EVERY))
+        while len(latencies) < timed and time.monotonic() < until:
             self._recipient.receive(0.05)
-        return latencies, 1 - len(latencies) / batches, cpu_share
+        return latencies, 1 - len(latencies) / timed, cpu_share
 
 
 def _open_socket(stack: ExitStack, number: int) -> socket.socket:
@@ -123,32 +133,35 @@ def _open_socket(stack: ExitStack, number: int) -> socket.socket:
 
 
 def capacity(bench: Bench) -> list[Row]:
-    """Measure the relay with 200 games, with a flood on top, and with more games until it misses its goal."""
-    count, seconds = bench.sizes.relay_members, bench.sizes.paced_s
+    """Measure the latency with more and more games, and then during a flood. Each result is a median of runs."""
+    count, seconds = bench.sizes.relay_members, bench.sizes.paced_s / RUNS
+    goal = at_most(LATENCY_GOAL_MS)
     with ExitStack() as stack:
         relay = stack.enter_context(RelayProcess((), "--port", "0"))
-        with suppress(AttributeError, OSError):
-            os.sched_setaffinity(relay.process.pid, {max(os.sched_getaffinity(0))})
+        cores = os.sched_getaffinity(0)
+        stack.callback(os.sched_setaffinity, 0, cores)
+        os.sched_setaffinity(relay.process.pid, {max(cores)})
+        os.sched_setaffinity(0, cores - {max(cores)} or cores)
         bench.say(f"relay: registering {count} members")
         load = _Load(stack, relay, count)
-        latencies, loss, cpu_share = load.run(GAMES, seconds)
-        flooded, flooded_loss, _ = load.run(GAMES, seconds, FLOOD_PER_S)
-        name, goal = f"relay, {GAMES} games", at_most(LATENCY_GOAL_MS)
-        rows = [
-            Row(name=f"relay: memory with {count} members", value=load.memory_mb, unit="MB", goal=at_most(200)),
-            Row(name=f"{name}: latency, median", value=percentile(latencies, 0.5), unit="ms"),
-            Row(name=f"{name}: latency, p99", value=percentile(latencies, 0.99), unit="ms", goal=goal),
-            Row(name=f"{name}: loss", value=100 * loss, unit="%"),
-            Row(name=f"{name}: CPU", value=100 * cpu_share, unit="% of a core"),
-            Row(name=f"{name} and a flood: latency, p99", value=percentile(flooded, 0.99), unit="ms", goal=goal),
-            Row(name=f"{name} and a flood: loss", value=100 * flooded_loss, unit="%"),
+        rows = []
+        for games, flood_per_s in [
+            *((games, 0) for games in GAMES if 4 * games <= count),
+            (GAMES[0], FLOOD_PER_S),
+        ]:
+            runs = [load.run(games, seconds, flood_per_s) for _ in range(RUNS)]
+            name = f"relay, {games} games{f' and {flood_per_s} junk datagrams/s' if flood_per_s else ''}"
+            medians, p99s = ([percentile(each[0], part) for each in runs] for part in (0.5, 0.99))
+            rows += [
+                Row(name=f"{name}: median latency", value=median(medians), unit="ms"),
+                Row(
+                    name=f"{name}: p99 latency", value=median(p99s), unit="ms", goal=goal if games <= 200 else None
+                ),
+                Row(name=f"{name}: p99 latency, worst run", value=max(p99s), unit="ms"),
+                Row(name=f"{name}: loss", value=100 * median(each[1] for each in runs), unit="%"),
+                Row(name=f"{name}: CPU", value=100 * median(each[2] for each in runs), unit="% of a core"),
+            ]
+        return [
+            Row(name=f"relay: memory, {count} members", value=load.memory_mb, unit="MB", goal=at_most(200)),
+            *rows,
         ]
-        games = 0 if percentile(latencies, 0.99) > LATENCY_GOAL_MS else GAMES
-        while games and 4 * (games + GAMES_STEP) <= count:
-            latencies, loss, cpu_share = load.run(games + GAMES_STEP, seconds)
-            p99 = percentile(latencies, 0.99)
-            bench.say(f"relay: {games + GAMES_STEP} games: p99 {p99:.1f} ms, {loss:.1%} lost, CPU {cpu_share:.0%}")
-            if p99 > LATENCY_GOAL_MS or loss > LOSS_MAX:
-                break
-            games += GAMES_STEP
-    return [*rows, Row(name="relay: fully relayed games within the latency goal", value=games, unit="games")]

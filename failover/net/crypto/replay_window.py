@@ -61,8 +61,8 @@ class ReplayWindow:
         """Record the counter of a datagram that passed `is_fresh` and was then authenticated."""
         word = counter >> 6
         if counter > self._highest:
-            current = self._highest >> 6
-            for skipped in range(current + 1, min(word, current + _WORDS) + 1):
-                self._words[skipped % _WORDS] = 0
+            if word != (current := self._highest >> 6):
+                for skipped in range(current + 1, min(word, current + _WORDS) + 1):
+                    self._words[skipped % _WORDS] = 0
             self._highest = counter
         self._words[word % _WORDS] |= 1 << (counter & 63)

@@ -10,5 +10,5 @@ client.py      one registration with a relay, without I/O
 server.py      the relay's sessions and forwarding, without I/O
 slots.py       the relay's table of open codes
 quotas.py      the relay's limits per client, per network and in total
-serving.py     runs the server on a transport
+serving.py     runs the server on a socket
 """

@@ -14,6 +14,10 @@ from failover.net.rate_limit import TokenBucket
 DATAGRAM_COST_MIN = 256
 """A smaller datagram is charged as this many bytes, because its cost is mostly CPU time."""
 LIGHT_SHARE = 1 / 16
+PREPAID_BYTES = 4096
+"""A light sender is charged this much in advance. Most datagrams then skip the four token buckets, which cost more
+CPU time than decrypting and encrypting them.
+"""
 CLIENTS_PER_NETWORK_SHARE = 4
 """One network may send as much as this many clients at their full rate."""
 REGISTRATIONS_PER_S, REGISTRATIONS_BURST = 2_500.0, 10_000.0
@@ -63,12 +67,13 @@ class NetworkQuota:
 class ClientQuota:
     """One client's rate limit, and the much lower rate up to which the client counts as a light sender."""
 
-    __slots__ = ("light", "traffic")
+    __slots__ = ("light", "prepaid", "traffic")
 
     def __init__(self, limits: Limits, now: float) -> None:
         rate = limits.client_bytes_per_s
         self.traffic = TokenBucket(rate, rate, now)
         self.light = TokenBucket(rate * LIGHT_SHARE, rate * LIGHT_SHARE, now)
+        self.prepaid = 0
 
 
 class TrafficQuota:
@@ -85,7 +90,17 @@ class TrafficQuota:
 
     def charge(self, client: ClientQuota, network: NetworkQuota, size: int, now: float) -> str | None:
         """Charge a datagram. Return None if it is allowed, or else the name of the exceeded quota."""
-        cost = max(size, DATAGRAM_COST_MIN)
+        cost = size if size > DATAGRAM_COST_MIN else DATAGRAM_COST_MIN  # faster than `max`
+        if client.prepaid >= cost:
+            client.prepaid -= cost
+            return None
+        advance = PREPAID_BYTES if client.light.has(now, cost + PREPAID_BYTES) else 0
+        exceeded = self._take(client, network, cost + advance, now)
+        if exceeded is None:
+            client.prepaid += advance
+        return exceeded
+
+    def _take(self, client: ClientQuota, network: NetworkQuota, cost: int, now: float) -> str | None:
         if not client.traffic.take(now, cost):
             return "client quota"
         if not client.light.take(now, cost):

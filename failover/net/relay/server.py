@@ -18,7 +18,18 @@ from failover.net.addresses import Address, short_id
 from failover.net.rate_limit import TokenBucket
 from failover.net.relay import protocol, quotas
 from failover.net.relay.names import NO_ACCESS_KEY
-from failover.net.relay.protocol import INDEX_SIZE, NO_TARGET, SLOT_SIZE, Operation, Refusal, Session, mac
+from failover.net.relay.protocol import (
+    INDEX_SIZE,
+    NO_TARGET,
+    SEALED_HEAD,
+    SEALED_SIZE_MAX,
+    SEALED_SIZE_MIN,
+    SLOT_SIZE,
+    Operation,
+    Refusal,
+    Session,
+    mac,
+)
 from failover.net.relay.quotas import ClientQuota, Limits, NetworkQuota, TrafficQuota
 from failover.net.relay.slots import Slots
 
@@ -59,7 +70,6 @@ class RelayServer:
     """A relay without I/O. Its methods never raise because of network input, and its memory is bounded.
 
     Args:
-        transmit: Sends a datagram.
         entropy: Returns the given number of random bytes.
         now: The current time, on the clock that the methods' `now` arguments use.
         access_key: The key that clients must know, from `names.access_key_of`.
@@ -69,13 +79,12 @@ class RelayServer:
     def __init__(
         self,
         *,
-        transmit: Callable[[bytes, Address], None],
         entropy: Callable[[int], bytes],
         now: float,
         access_key: bytes = NO_ACCESS_KEY,
         limits: Limits | None = None,
     ) -> None:
-        self._transmit, self._entropy, self._access_key = transmit, entropy, access_key
+        self._entropy, self._access_key = entropy, access_key
         self._limits = limits or Limits()
         self._started_at = now
         self._private_key = X25519PrivateKey.from_private_bytes(entropy(32))
@@ -88,6 +97,8 @@ class RelayServer:
         self._slots = Slots()
         self._traffic = TrafficQuota(self._limits, now)
         self._registration_limit = TokenBucket(quotas.REGISTRATIONS_PER_S, quotas.REGISTRATIONS_BURST, now)
+        self.outbox: list[tuple[bytes, Address]] = []
+        """The datagrams to send, with their destinations. The caller sends them and clears the list."""
         self.deadline = now + SWEEP_INTERVAL_S
         """When `tick` must next be called."""
         self.dropped: Counter[str] = Counter()
@@ -105,12 +116,26 @@ class RelayServer:
         return len(self._slots)
 
     def datagram_received(self, data: bytes, source: Address, now: float) -> None:
-        """Handle an untrusted datagram. An invalid one is counted in `dropped`."""
+        """Handle an untrusted datagram. An invalid one is counted in `dropped`.
+
+        Forwarding is written out in this method, because function calls are a large part of its cost.
+        """
+        client = self._clients.get(data[4:8]) if data[:4] == SEALED_HEAD else None
         try:
-            if protocol.is_sealed(data):
-                reason = self._on_sealed(data, source, now)
+            if client is None or client.address != source or not SEALED_SIZE_MIN <= len(data) <= SEALED_SIZE_MAX:
+                reason = self._on_sessionless(data, source, now)
             else:
-                reason = self._on_unsealed(data, source, now)
+                operation, target, payload = client.session.open_untrusted(data)
+                client.seen_at = now
+                reason = self._traffic.charge(client.quota, client.network, len(data), now)
+                if reason is None and operation == _FORWARD and (recipient := self._mailboxes.get(target)):
+                    self.outbox.append(
+                        (recipient.session.seal(_FORWARD, client.mailbox, payload), recipient.address)
+                    )
+                    self.forwarded_datagrams += 1
+                    self.forwarded_bytes += len(data)
+                    return
+                reason = reason or self._on_operation(client, operation, target, payload, now)
         except MalformedBytes as error:
             reason = str(error)
         if reason is not None:
@@ -128,14 +153,19 @@ class RelayServer:
 
     # Registration. Like the other handlers, these methods return the reason for dropping the datagram, or None.
 
-    def _on_unsealed(self, data: bytes, source: Address, now: float) -> str | None:
+    def _on_sessionless(self, data: bytes, source: Address, now: float) -> str | None:
+        if protocol.is_sealed(data):
+            # A client at a new address must prove that address, too. Otherwise, it could direct its game's traffic
+            # at a victim.
+            self.outbox.append((protocol.pack(protocol.RESET, data[4:8], b""), source))
+            return "unknown session"
         kind, fields = protocol.split_untrusted(data)
         if kind == protocol.REGISTER:
             return self._on_register(*fields, source=source, now=now)
         if kind != protocol.HELLO:
             return "malformed"
         cookie = self._cookie(int((now - self._started_at) * 1e6).to_bytes(_STAMP_SIZE, "big"), source)
-        self._transmit(protocol.pack(protocol.CHALLENGE, fields[0], cookie, self._public_key), source)
+        self.outbox.append((protocol.pack(protocol.CHALLENGE, fields[0], cookie, self._public_key), source))
         return None
 
     def _cookie(self, stamp: bytes, source: Address) -> bytes:
@@ -149,7 +179,7 @@ class RelayServer:
             return "wrong cookie"
         previous = self._mailboxes.get(short_id(MemberId(public)))
         if previous is not None and cookie == previous.cookie:
-            self._transmit(previous.welcome, source)
+            self.outbox.append((previous.welcome, source))
             return None
         if previous is not None and stamp < previous.cookie[:_STAMP_SIZE]:
             return "replayed"
@@ -175,7 +205,7 @@ class RelayServer:
         self._clients[session.index] = self._mailboxes[mailbox] = client
         network.clients += 1
         self.registrations += 1
-        self._transmit(welcome, source)
+        self.outbox.append((welcome, source))
         return None
 
     def _new_session(self, secret: bytes, nonce: bytes, source: Address) -> tuple[Session, bytes]:
@@ -196,7 +226,7 @@ class RelayServer:
         return self._networks.get(key)
 
     def _refuse(self, refusal: Refusal, nonce: bytes, source: Address) -> str:
-        self._transmit(protocol.pack(protocol.REFUSED, nonce, bytes([refusal]), b""), source)
+        self.outbox.append((protocol.pack(protocol.REFUSED, nonce, bytes([refusal]), b""), source))
         return f"refused: {refusal.name.lower().replace('_', ' ')}"
 
     def _remove(self, client: _Client) -> None:
@@ -206,33 +236,14 @@ class RelayServer:
 
     # Registered clients.
 
-    def _on_sealed(self, data: bytes, source: Address, now: float) -> str | None:
-        client = self._clients.get(data[4:8])
-        if client is None or client.address != source:
-            # A client at a new address must prove that address. Otherwise, it could direct its game's traffic at
-            # a victim.
-            self._transmit(protocol.pack(protocol.RESET, data[4:8], b""), source)
-            return "unknown session"
-        operation, target, payload = client.session.open_untrusted(data)
-        client.seen_at = now
-        if (exceeded := self._traffic.charge(client.quota, client.network, len(data), now)) is not None:
-            return exceeded
-        if operation != _FORWARD:
-            return self._on_operation(client, operation, target, payload, now)
-        recipient = self._mailboxes.get(target)
-        if recipient is None:
-            self._send(client, Operation.ABSENT, target)
-            return "unknown mailbox"
-        self._send(recipient, _FORWARD, client.mailbox, payload)
-        self.forwarded_datagrams += 1
-        self.forwarded_bytes += len(data)
-        return None
-
     def _on_operation(
         self, client: _Client, operation: int, target: bytes, payload: bytes, now: float
     ) -> str | None:
         number, other = target[:SLOT_SIZE], target[SLOT_SIZE:]
         match operation:
+            case Operation.FORWARD:
+                self._send(client, Operation.ABSENT, target)
+                return "unknown mailbox"
             case Operation.PING:
                 self._send(client, Operation.PING, NO_TARGET)
             case Operation.BYE:
@@ -285,4 +296,4 @@ class RelayServer:
         return None
 
     def _send(self, client: _Client, operation: int, target: bytes, payload: bytes = b"") -> None:
-        self._transmit(client.session.seal(operation, target, payload), client.address)
+        self.outbox.append((client.session.seal(operation, target, payload), client.address))

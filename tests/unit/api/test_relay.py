@@ -15,7 +15,7 @@ from failover.net.addresses import Address
 from failover.net.lan import short_code_text
 from failover.net.relay import names
 from failover.net.relay.server import STARTING_S, RelayServer
-from failover.net.relay.serving import serve
+from failover.net.relay.serving import handle_batch
 from failover.net.tickets import Ticket
 
 # ruff: noqa: F811 - the tests request the imported fixture by its name
@@ -59,8 +59,14 @@ class Relay:
     def start(self):
         transport = self._world.air.transport(self.address)
         now = trio.current_time()
-        self.server = RelayServer(transmit=transport.send, entropy=random.randbytes, now=now, **self._options)
-        self._world._nursery.start_soon(serve, self.server, transport, trio.current_time)
+        self.server = RelayServer(entropy=random.randbytes, now=now, **self._options)
+        self._world._nursery.start_soon(self._serve, self.server, transport)
+
+    async def _serve(self, server, transport):
+        while True:
+            with trio.move_on_at(server.deadline):
+                await transport.wait_readable()
+            handle_batch(server, transport, trio.current_time())
 
     def kill(self):
         self._world.air.lose(self.address)

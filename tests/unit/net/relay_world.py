@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 from collections import Counter, deque
-from functools import partial
 
 from failover.net.addresses import Address, short_id
 from failover.net.crypto.noise import public_key
@@ -46,8 +45,7 @@ class RelayWorld:
 
     def restart(self, **options) -> None:
         """Replace the relay with one that has no state."""
-        transmit = partial(self.send, RELAY)
-        self.server = RelayServer(transmit=transmit, entropy=self.rng.randbytes, now=self.now, **options)
+        self.server = RelayServer(entropy=self.rng.randbytes, now=self.now, **options)
         self.is_up = True
 
     def add(self, ip: str = "", key: bytes = b"", access_key: bytes = NO_ACCESS_KEY) -> Client:
@@ -74,6 +72,8 @@ class RelayWorld:
                 _, source, data, target = self._queue.popleft()
                 if target == RELAY and self.is_up:
                     self.server.datagram_received(data, source, self.now)
+                    while self.server.outbox:
+                        self.send(RELAY, *self.server.outbox.pop(0))
                 for client in self.clients:
                     if client.address == target:
                         client.datagram_received(data, source, self.now)
