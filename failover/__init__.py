@@ -88,6 +88,7 @@ from failover.member import Member, open_member
 from failover.net.addresses import Address
 from failover.net.named_transport import NamedTransport
 from failover.net.peer.link_status import LinkStatus
+from failover.net.relay.names import check_relay
 from failover.net.settings import Faults, FaultSettings, NetSettings
 from failover.net.sockets import Transport, UdpTransport
 from failover.node.discovery.relay_link import RelayStatus
@@ -231,6 +232,7 @@ __all__ = [
     "VersionRaised",
     "Witness",
     "WrongVersion",
+    "check_relay",
     "fingerprint",
     "freeze_support",
     "listed_games",

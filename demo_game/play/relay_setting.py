@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 
 HIDDEN = "•"
 _SEPARATOR = re.compile(r"[\s,;]+")
@@ -23,14 +22,10 @@ def relay_error(relay: str, key: str = "") -> str:
         return ""
     if _SEPARATOR.search(key):  # the library would take a part of the key for a host name
         return "an access key cannot contain spaces, commas or semicolons"
-    import trio  # noqa: PLC0415 - takes 0.5 s; must not delay the first frame
+    import failover  # noqa: PLC0415 - takes 0.5 s; must not delay the first frame
 
-    import failover  # noqa: PLC0415
-
-    # The library checks the relay before the code, so an empty code ends the call before it opens a socket.
     try:
-        with suppress(failover.BadTicket):
-            trio.run(lambda: failover.ticket_by_code("", relay=with_key(relay, key)))
+        failover.check_relay(with_key(relay, key))
     except failover.BadAddress as error:
         return str(error)
     return ""

@@ -74,6 +74,14 @@ def parse_list(given: str | Sequence[str]) -> tuple[RelayName, ...]:
     return tuple(dict.fromkeys(parse(word) for word in words if word.strip(_QUOTES)))
 
 
+def check_relay(relay: str | Sequence[str]) -> None:
+    """Raise `BadAddress` unless `relay` is a valid value for `open_member(relay=...)`. Nothing is sent.
+
+    Use this to validate a settings field. The error message is one line, and omits the access key.
+    """
+    parse_list(relay)
+
+
 def from_environment(environ: Mapping[str, str]) -> tuple[RelayName, ...]:
     """Return the relays in the FAILOVER_RELAY variable. Raises BadAddress if it is invalid."""
     try:

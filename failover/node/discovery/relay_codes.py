@@ -39,7 +39,7 @@ TICK_S = 0.25
 INBOX_MAX = 64
 JOINERS_MAX = 256
 CLAIM_WITHIN_S, CLAIM_POLL_S = 1.25, 0.01
-"""How long opening a code waits for the relay. A room waits only a little longer for its code."""
+"""How long opening a code waits for the relay, which may be down, and how often it checks."""
 CLAIM_ATTEMPTS = 8
 
 
