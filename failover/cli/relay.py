@@ -1,4 +1,4 @@
-"""`failover relay`: a public server through which players behind home routers find and reach each other."""
+"""`failover relay`: a public server through which players behind NATs find and reach each other."""
 
 from __future__ import annotations
 

@@ -75,7 +75,7 @@ class _Load:
             self.members.append(_Member(sock, self._relay))
         for number, member in enumerate(self.members):  # each game of four has an open code
             member.client.set_claims({(number // 4).to_bytes(4, "big"): bytes(16)}, 0.0)
-            time.sleep(0.0001)
+            time.sleep(0.0001)  # claims are not retransmitted here, so do not overflow the relay's socket
         self._idle = cycle([*self.members, self._recipient])
 
     @property

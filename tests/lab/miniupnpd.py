@@ -1,4 +1,4 @@
-"""Runs miniupnpd, the port mapping daemon of many home routers, in the router namespace of a `Home`."""
+"""Runs miniupnpd, the port mapping daemon of many routers, in the router namespace of a `Home`."""
 
 from __future__ import annotations
 

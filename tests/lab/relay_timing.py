@@ -50,7 +50,7 @@ def _restarts(delay_ms: float) -> None:
     with _game(["symmetric"] * 3, delay_ms) as (_, relay, cluster):
         for outage_s in OUTAGES_S:
             relay.kill()
-            time.sleep(outage_s)
+            time.sleep(outage_s)  # the length of the outage is what varies
             relay.start()
             began = time.monotonic()
             asked = {each: each.send("request", body=f"{each.name} {outage_s}") for each in cluster.members}
@@ -70,7 +70,7 @@ def _traffic(delay_ms: float) -> None:
             before, began = run(*inside(server.namespace), "cat", *files).split(), time.monotonic()
             for second in range(TRAFFIC_S):
                 cluster.members[second % 4].ask("request", body=f"{second:100}")
-                time.sleep(max(0.0, began + second + 1 - time.monotonic()))
+                time.sleep(max(0.0, began + second + 1 - time.monotonic()))  # one move per second
             after = run(*inside(server.namespace), "cat", *files).split()
             packets, size = ((int(b) - int(a)) / TRAFFIC_S for a, b in zip(before, after, strict=True))
             print(f"four players, {kind} NATs, a move a second: the relay sends {packets:.1f}/s, {size:.0f} B/s")

@@ -66,7 +66,7 @@ def test_attacks_on_the_relay_admit_no_one_amplify_nothing_and_leave_the_game_ru
                     source, payload = random.choice(sources), junk()
                     raw.sendto(spoofed(source, target, payload), (server.address, 0))
                     sent_as_victim += len(payload) if source == sources[0] and payload[0] else 0
-                time.sleep(0.01)
+                time.sleep(0.01)  # bounds the flood at 10,000 datagrams per second
                 reflected += received_bytes(listener)
             wait_for_commits(host, 20)
         assert 0 < reflected < sent_as_victim

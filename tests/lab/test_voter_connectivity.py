@@ -16,7 +16,7 @@ class Unconverged(Cluster):
 
 
 def test_a_player_on_a_hotspot_gives_up_the_vote_and_the_game_survives_the_host(open_homes, tmp_path):
-    """Hole punching fails between the hotspot's symmetric NAT and the two home routers."""
+    """Hole punching fails between the hotspot's symmetric NAT and the two cone NATs."""
     homes = open_homes(Router.NONE, Router.CONE, Router.RANDOM, Router.CONE)
     options = {"worker": "tests.processes.worker", "folder_": str(tmp_path), "settings": RELAXED.to_toml()}
     with Unconverged(3, tmp_path, places=homes.places(), **options) as cluster:

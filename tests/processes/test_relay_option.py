@@ -73,7 +73,7 @@ def test_a_listed_room_has_the_lan_part_of_its_internet_code(relay):
 
 
 @pytest.mark.parametrize("typed", ["T9XB-K0QF-1MDA", "k0qf 1mda", "t9xb-koqf-lmda"])
-def test_every_form_of_the_code_reopens_a_saved_room_that_nobody_hosts(relay, rooms_folder, typed):
+def test_every_form_of_the_code_reopens_a_saved_room_that_has_no_host(relay, rooms_folder, typed):
     with create_room(Diary, name="Ada", relay=relay, bind=LOOPBACK) as room:
         room.add_bot()
         room.start().result()

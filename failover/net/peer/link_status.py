@@ -20,7 +20,7 @@ class LinkStatus:
     path: str
     """The kind of network path: `lan`, `direct` (over the internet) or `relayed`.
 
-    A relayed path goes through a third member or through the relay server. The value is "" if there is no path.
+    A third member or the relay server carries a relayed path. The value is "" if there is no path.
     """
     path_s: float | None
     """How long the current path has been in use, in seconds, or None without a path."""

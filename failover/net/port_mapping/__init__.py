@@ -1,4 +1,4 @@
-"""Asks the home router to forward a UDP port, with PCP, NAT-PMP or UPnP IGD.
+"""Asks the router to forward a UDP port, with PCP, NAT-PMP or UPnP IGD.
 
 mapper.py     chooses a protocol, and creates, renews and removes the mapping
 pcp.py        PCP (RFC 6887) and its predecessor NAT-PMP (RFC 6886)

@@ -26,7 +26,7 @@ REGISTER_SENDS_MAX = 3
 KEEPALIVE_S = 10.0
 """The interval between keepalives. A NAT may drop a mapping after 30 s without traffic."""
 PROBE_S, IN_USE_S = 1.0, 2.0
-"""For `IN_USE_S` seconds after forwarded traffic, the client checks a silent relay every `PROBE_S` seconds."""
+"""For `IN_USE_S` seconds after forwarded traffic, the client pings the relay after `PROBE_S` idle seconds."""
 UNANSWERED_MAX = 3
 TAKEN_RETRY_S = 5.0
 _REFUSALS = {

@@ -269,7 +269,7 @@ class RelayServer:
         that has crashed therefore delays a joiner by only one attempt.
         """
         slot = self._slots.get(number)
-        # Require the cost of a miss in either case. Otherwise, a scan could go on at the lower cost of a hit.
+        # Require the cost of a miss in either case. Otherwise, a scan could continue at the lower cost of a hit.
         if not joiner.network.asks.has(now, quotas.MISS_COST):
             return "too many code requests"
         joiner.network.asks.take(now, quotas.MISS_COST if slot is None else 1.0)

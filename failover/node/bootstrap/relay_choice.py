@@ -1,6 +1,6 @@
 """Decides which relay a member uses, and remembers it in the storage.
 
-All members of a cluster must use the same relay. The creator chooses one, tickets pass it on, and each member's
+All members of a cluster must use the same relay. The creator chooses one, tickets include it, and each member's
 storage keeps it. A member's own `relay` argument therefore counts only if neither of those names a relay.
 """
 

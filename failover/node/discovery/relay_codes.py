@@ -90,7 +90,8 @@ class RelayCodes:
             self._sync_claims()
             try:
                 with trio.move_on_after(CLAIM_WITHIN_S):
-                    while slot not in self._client.claims and not self._client.refusal:  # noqa: ASYNC110  # brief
+                    # Poll, because the reply may arrive in the heartbeat thread, which cannot set a trio event.
+                    while slot not in self._client.claims and not self._client.refusal:  # noqa: ASYNC110
                         await trio.sleep(CLAIM_POLL_S)
             except BaseException:
                 self.unreserve(secret)

@@ -155,7 +155,7 @@ def _create_mapper(context: NodeContext, transport: Transport, on_change: Callab
     if not isinstance(transport, UdpTransport):
         log.warning("the port_mapping setting has no effect, because this member uses a custom transport")
         return None
-    from failover.net.port_mapping.mapper import PortMapper  # noqa: PLC0415
+    from failover.net.port_mapping.mapper import PortMapper  # noqa: PLC0415  # deferred for a faster startup
 
     return PortMapper(transport.address, on_change, context.loop.clock, context.surroundings.entropy)
 

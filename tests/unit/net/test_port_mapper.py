@@ -144,7 +144,7 @@ async def test_a_disconnected_wan_service_is_skipped():
 async def test_cancellation_before_the_reply_arrives_still_removes_the_mapping(protocol):
     router = FakeRouter((protocol,))
     async with running(router, wait=False) as mapper:
-        while not router.forwarded:  # noqa: ASYNC110
+        while not router.forwarded:  # noqa: ASYNC110  # the fake router signals no event
             await trio.sleep(0.001)
         assert mapper.address is None
     assert router.forwarded == {}
