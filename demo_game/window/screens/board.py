@@ -63,7 +63,7 @@ class Board(Screen):
         """The position and scale at which the map is drawn, or None before the first frame."""
         self._shows_cursor = False
         self._clock_at = 0.0
-        self._turn_seen = -1
+        self._turn_seen: int | None = None
         self._lines_seen: object = None
         self._over_shown = self._is_noted = False
         self._tables: tuple[Table | None, int] = (None, -1)
@@ -391,6 +391,7 @@ class Board(Screen):
         self._changes.update(attacks, link.new_dice(), link.place, now)
         self._select_capture(link.table)
         self._run_deferred_input(now)
+        self._check_for_new_turn(link.table)
         self._sounds(link.table)
         if link.table.phase is Phase.OVER and not self._is_noted:
             self._is_noted = True
@@ -429,15 +430,20 @@ class Board(Screen):
             return True
         return False  # the member is reconnecting, so keep showing the board
 
+    def _check_for_new_turn(self, table: Table) -> None:
+        """When the player's turn begins, play a sound and clear any selection left from an earlier turn."""
+        previous, self._turn_seen = self._turn_seen, table.turn
+        if table.turn == previous or not self._may_move():
+            return
+        self._context.sound("turn")
+        # The board can be drawn and clicked before its first step. Such a selection belongs to the current turn.
+        if previous is not None:
+            self._aim.chosen = SEA
+
     def _sounds(self, table: Table) -> None:
         ended, self._animation.ended = self._animation.ended, None
         if ended is not None:
             self._context.sound("won" if ended.captured else "lost")
-        if table.turn != self._turn_seen:
-            self._turn_seen = table.turn
-            if self._may_move():
-                self._context.sound("turn")
-                self._aim.chosen = SEA
         last = table.lines[-1] if table.lines else None
         if last is not self._lines_seen:
             self._lines_seen = last

@@ -12,6 +12,7 @@ import pytest
 import failover
 from demo_game.play.session import SessionConfig
 from demo_game.replay.replay import tables
+from demo_game.rules.land import SEA
 from demo_game.rules.palette import LEAF
 from demo_game.table.commands import Attack, EndTurn
 from demo_game.table.table import Phase
@@ -101,8 +102,21 @@ def test_keyboard_turn_sends_an_attack_and_ends_the_turn(desk: Desk) -> None:
     source = board.chosen
     desk.keys("tab", "enter", "space")
     attack, end = link.asked  # type: ignore[attr-defined]
-    assert (isinstance(attack, Attack) and attack.source == source == board.chosen) or isinstance(attack, Attack)
+    assert isinstance(attack, Attack) and attack.source == source
     assert isinstance(end, EndTurn)
+
+
+def test_selection_made_on_the_first_frame_lasts_until_the_next_turn(desk: Desk) -> None:
+    link = at_the_board(desk)
+    board = desk.game.screen
+    source = attackers(link.table.position)[0]
+    desk.game.press(*board.chart.label_at(source))
+    desk.game.step()
+    assert board.chosen == source
+    position = link.table.position
+    link.table = replace(link.table, position=replace(position, turn=position.turn + len(link.table.seats)))
+    desk.game.step()
+    assert board.chosen == SEA
 
 
 def test_chat_input_does_not_trigger_shortcuts_even_if_the_game_starts_meanwhile(desk: Desk) -> None:
