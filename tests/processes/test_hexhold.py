@@ -94,6 +94,7 @@ def test_the_game_continues_when_the_host_quits_and_when_the_next_host_is_killed
 def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, observer):
     figures_file = tmp_path / "figures.json"
     command = [*GAME, "showcase", "--headless", "--players", "3", "--json", str(figures_file)]
+    command += ["--timeout-factor", "6"]  # extends the shortest timeout, 10 s to quit, to `DEADLINE_S`
     with socket.socket(type=socket.SOCK_DGRAM) as relay:
         relay.bind(("127.0.0.1", 0))
         environment = os.environ | {"FAILOVER_RELAY": f"127.0.0.1:{relay.getsockname()[1]}"}

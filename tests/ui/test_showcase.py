@@ -22,9 +22,10 @@ PNG = b"\x89PNG\r\n\x1a\n"
 
 
 def start(display: Display, folder: Path, *arguments: str) -> subprocess.Popen[str]:
+    """Start a showcase, with its shortest timeout (5 s for a screenshot) extended to `DEADLINE_S`."""
     home = {"XDG_DATA_HOME": str(folder / "home"), "TMPDIR": str(folder)}
     return subprocess.Popen(
-        [sys.executable, "-m", "demo_game", "showcase", *arguments],
+        [sys.executable, "-m", "demo_game", "showcase", "--timeout-factor", "12", *arguments],
         cwd=folder,
         env={**display.environment(), **home},
         stdout=subprocess.PIPE,
