@@ -34,8 +34,9 @@ class MemberStatus:
     is_host: bool
     """Whether the member is the host, as far as the local member knows."""
     is_connected: bool
-    """Whether a valid datagram from the member arrived in the last two seconds. This is always True for the local
-    member.
+    """Whether a valid datagram from the member arrived in the last two seconds. Members other than the host rarely
+    send to each other, so between them it is enough that they have a working path and that the host reports the
+    member as connected. This is always True for the local member.
     """
     round_trip_ms: float | None
     """The round-trip time to the member in milliseconds, or None until it has been measured."""
@@ -195,7 +196,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
 def members_of(components: Components, view: CoreView, core: CoreStatus) -> tuple[MemberStatus, ...]:
     """Return the status of each active member, as this member sees it."""
     active = components.context.active_members()
-    links, reachable = components.engine.with_peers(Peers.links), components.links.heard_from(active)
+    links, reachable = components.engine.with_peers(Peers.links), components.links.reachable(active)
     return tuple(
         MemberStatus(
             member=member,

@@ -97,7 +97,7 @@ class LinkMonitor:
         """Compute, store and return the value of `Status.failures_survived`."""
         view = self._engine.view
         # Only the leader receives frequent datagrams from every member. The others rely on its presence reports.
-        present = self.heard_from(view.members) if view.role is Role.LEADER else self._connected_to_cluster()
+        present = self._heard_from(view.members) if view.role is Role.LEADER else self._connected_to_cluster()
         present &= view.members
         # The previous membership counts too. If the leader failed now, other members might still be using it.
         self.failures_survived = min(
@@ -105,7 +105,16 @@ class LinkMonitor:
         )
         return self.failures_survived
 
-    def heard_from(self, members: Iterable[MemberId]) -> frozenset[MemberId]:
+    def reachable(self, members: Collection[MemberId]) -> frozenset[MemberId]:
+        """Return this member, and those of `members` for which `MemberStatus.is_connected` is True."""
+        heard, leader = self._heard_from(members), self._engine.view.leader
+        if leader in (None, self._me):
+            return heard
+        # Followers exchange only infrequent keepalives, so the leader's presence report decides between them.
+        followers = self._connected_to_cluster().intersection(members) - {leader}
+        return heard | self._engine.with_peers(lambda peers, _: frozenset(filter(peers.is_connected, followers)))
+
+    def _heard_from(self, members: Iterable[MemberId]) -> frozenset[MemberId]:
         """Return this member, and those of `members` from which a datagram arrived within `CONNECTED_S`."""
 
         def find(peers: Peers, now: float) -> frozenset[MemberId]:

@@ -35,10 +35,7 @@ class _MemberCollector(Collector):
             "applied_index": ("Index of the last log entry applied on this member", status.applied_index),
             "durable_index": ("Index of the last log entry stored durably on this member", status.durable_index),
             "members": ("Number of members in the cluster", len(status.members)),
-            "members_connected": (
-                "Number of members that were reachable in the last two seconds",
-                sum(m.is_connected for m in status.members),
-            ),
+            "members_connected": ("Number of reachable members", sum(m.is_connected for m in status.members)),
             "is_disk_troubled": ("1 while writes to storage are failing", bool(status.storage_error)),
             "keys": ("Number of keys in the dictionary", len(view.dictionary)),
             "messages_waiting": ("Number of queued messages waiting for a consumer", view.queue.ready_count),

@@ -65,6 +65,21 @@ async def test_a_fully_connected_cluster_sends_no_reports_and_every_member_knows
     assert (voters(players[0]), survived(players), reports) == ("abc", {1}, [])
 
 
+def connected(player):
+    return "".join(sorted(each.name for each in player.member.status().members if each.is_connected))
+
+
+@pytest.mark.parametrize("blocked", ["", "bc"], ids=["direct", "relayed"])
+async def test_an_idle_follower_stays_connected_in_every_status_until_it_fails(world, air, blocked):
+    a, b, c = await open_cluster(world, "abc", blocked)
+    await until(lambda: connected(b) == connected(c) == "abc")
+    for _ in range(40):  # longer than two keepalive intervals
+        await trio.sleep(1)
+        assert connected(a) == connected(b) == connected(c) == "abc"
+    air.lose(c.address)
+    await until(lambda: connected(a) == connected(b) == "ab" and connected(c) == "c", 5)
+
+
 async def test_a_member_connects_to_a_later_joiner_that_does_not_connect_to_it(world, monkeypatch):
     a, b = await open_cluster(world, "ab")
     monkeypatch.setattr("failover.node.membership.peer_directory.PeerDirectory.connect", lambda *_: None)
