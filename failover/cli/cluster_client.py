@@ -170,24 +170,6 @@ def hand_over(file: Path, at: str | None, to: str) -> None:
 
 
 @click.command()
-@member_options
-@click.argument("machine")
-def remove(file: Path, at: str | None, machine: str) -> None:
-    """Permanently remove MACHINE from the cluster.
-
-    MACHINE is a member's name or ID.
-    """
-    client = Client(file, at)
-    members = json.loads(client.fetch("GET", "/status"))["members"]
-    found = [each["member"] for each in members if machine in (each["name"], each["member"])]
-    if len(found) != 1:
-        raise click.ClickException(
-            f"{len(found)} members have the name or ID {machine}; pass a member ID from `failover status --json`"
-        )
-    client.fetch("POST", f"/members/{found[0]}/remove", b"")
-
-
-@click.command()
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @click.argument("members", metavar="[HOST:PORT]...", nargs=-1)
 @click.option("--port", default=7709, show_default=True, help="Local port on which to serve the web page.")

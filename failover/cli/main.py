@@ -17,7 +17,8 @@ from failover import __version__, freeze_support
 
 COMMANDS_BY_MODULE = {
     "cluster": ("init", "run", "member"),
-    "cluster_client": ("status", "get", "put", "watch", "hand-over", "remove", "monitor"),
+    "cluster_client": ("status", "get", "put", "watch", "hand-over", "monitor"),
+    "recovery": ("remove",),
     "sidecar": ("sidecar",),
     "witness": ("witness",),
     "relay": ("relay",),
