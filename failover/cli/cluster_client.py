@@ -1,4 +1,4 @@
-"""`failover status`, `get`, `put` and the other commands that call a cluster member's HTTP API."""
+"""`failover get`, `put` and the other commands that call a cluster member's HTTP API."""
 
 from __future__ import annotations
 
@@ -16,9 +16,6 @@ from urllib.parse import quote
 
 import click
 import trio
-from rich.console import Console
-from rich.table import Table
-from rich.text import Text
 
 import failover
 from failover.cli.cluster import read_cluster_file
@@ -96,33 +93,6 @@ def member_options(command: _F) -> _F:
 
 @click.command()
 @member_options
-@click.option("--json", "as_json", is_flag=True, help="Print the member's full status as JSON.")
-def status(file: Path, at: str | None, as_json: bool) -> None:
-    """Show the members and the host of the cluster in FILE."""
-    body = Client(file, at).fetch("GET", "/status")
-    if as_json:
-        click.echo(body)
-        return
-    known = json.loads(body)
-    table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
-    for head in ("machine", "role", "round trip", "voter"):
-        table.add_column(head)
-    # Members other than the host need not be connected to each other. A missing connection therefore does not
-    # always mean that a member is offline. Report members as offline only if this status comes from the host, or
-    # if there is no host.
-    knows_all = known["host"] in (None, known["member"])
-    for each in known["members"]:
-        is_offline = not each["is_connected"] and knows_all
-        role = "host" if each["is_host"] else "offline" if is_offline else "member"
-        trip = f"{each['round_trip_ms']:.1f} ms" if each["round_trip_ms"] is not None else ""
-        table.add_row(Text(each["name"]), role, trip, "yes" if each["kind"] == "voter" else "no")
-    Console().print(table)
-    if known["host"] is None:
-        click.echo("The cluster has no host: a majority of the voters must be online.")
-
-
-@click.command()
-@member_options
 @click.argument("key")
 def get(file: Path, at: str | None, key: str) -> None:
     """Write the value of KEY to standard output."""
@@ -155,18 +125,6 @@ def watch(file: Path, at: str | None, prefix: str) -> None:
             # Always write JSON as UTF-8, regardless of the pipe's code page.
             click.echo(json.dumps(data, ensure_ascii=False).encode("utf-8", "backslashreplace"))
     raise click.ClickException("stopped watching: the cluster member closed the HTTP connection")
-
-
-@click.command("hand-over")
-@member_options
-@click.argument("to", default="")
-def hand_over(file: Path, at: str | None, to: str) -> None:
-    """Transfer the host role to another machine.
-
-    TO is the name of the new host. If TO is omitted, the cluster chooses the most suitable of the voting members
-    that are up to date.
-    """
-    Client(file, at).fetch("POST", "/hand-over" + (f"?to={quote(to, safe='')}" if to else ""), b"")
 
 
 @click.command()

@@ -17,7 +17,9 @@ from failover import __version__, freeze_support
 
 COMMANDS_BY_MODULE = {
     "cluster": ("init", "run", "member"),
-    "cluster_client": ("status", "get", "put", "watch", "hand-over", "monitor"),
+    "status": ("status",),
+    "control": ("hand-over",),
+    "cluster_client": ("get", "put", "watch", "monitor"),
     "recovery": ("remove",),
     "sidecar": ("sidecar",),
     "witness": ("witness",),

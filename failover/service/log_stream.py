@@ -82,6 +82,10 @@ class LogStream(logging.Handler):
         if last_resort and record.levelno >= last_resort.level and not any(self._other_handlers()):
             last_resort.handle(record)
 
+    def latest_warning(self) -> str:
+        """Return the text of the most recent buffered warning, or "" if there is none."""
+        return next((line.text for line in reversed(tuple(self._lines)) if line.level == "warning"), "")
+
     async def follow(self, level: str) -> AsyncGenerator[list[Line]]:
         """Yield the buffered lines at or above `level`, then batches of new lines as they are logged.
 

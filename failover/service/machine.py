@@ -6,7 +6,6 @@ import logging
 import signal
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from functools import partial
 from hashlib import blake2s
 from pathlib import Path
 
@@ -18,13 +17,19 @@ from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service import command_supervisor
 from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import CommandRunner, check_lease
-from failover.service.http.server import serve_http
+from failover.service.http.app_state import AppState
+from failover.service.http.auth import Auth
+from failover.service.http.gate import Gate
+from failover.service.http.server import serve_requests
+from failover.service.log_stream import open_log
 from failover.service.state import ServiceMachine
 
 log = logging.getLogger("failover")
 
 RETRY_DELAY_S = 2.0
 STORAGE = "member.db"
+_WILDCARDS = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - compared, not bound
+"""The addresses that stand for all interfaces, each with the loopback address that it includes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,24 +65,29 @@ async def run_machine(
         check_lease(cluster.settings.timing)
     runner = make_runner(_command_environment(cluster, local)) if make_runner is not None else None
     ending = trio.Event()
-    async with open_unwrapping_nursery() as nursery:
-        nursery.start_soon(_handle_signals, ending)
-        nursery.start_soon(_shut_down, ending, runner, nursery.cancel_scope)
-        while True:
-            try:
-                await _run_member(cluster, local, runner, ending)
-                break
-            except failover.FoundedElsewhere as error:
-                log.warning("%s", error)
-                _delete_storage(local)
-            except (failover.Unreachable, failover.NotAdmitted) as error:
-                log.warning("%s; retrying", error)
-            await trio.sleep(RETRY_DELAY_S)
-        nursery.cancel_scope.cancel()
+    bind, port = local.http
+    with open_log() as logs:
+        gate = Gate(Auth(bind, cluster.token), logs)
+        async with open_unwrapping_nursery() as nursery:
+            nursery.start_soon(_handle_signals, ending)
+            nursery.start_soon(_shut_down, ending, runner, nursery.cancel_scope)
+            url = await nursery.start(serve_requests, gate.respond, bind, port)
+            log.info("serving HTTP at %s%s", url, " and on all other interfaces" if bind in _WILDCARDS else "")
+            while True:
+                try:
+                    await _run_member(cluster, local, runner, ending, gate)
+                    break
+                except failover.FoundedElsewhere as error:
+                    log.warning("%s", error)
+                    _delete_storage(local)
+                except (failover.Unreachable, failover.NotAdmitted) as error:
+                    log.warning("%s; retrying", error)
+                await trio.sleep(RETRY_DELAY_S)
+            nursery.cancel_scope.cancel()
 
 
 async def _run_member(
-    cluster: ClusterFile, local: LocalConfig, runner: CommandRunner | None, ending: trio.Event
+    cluster: ClusterFile, local: LocalConfig, runner: CommandRunner | None, ending: trio.Event, gate: Gate
 ) -> None:
     """Open the member and serve HTTP until the member stops."""
     if local.folder is not None:
@@ -103,9 +113,7 @@ async def _run_member(
         ) as member,
         open_unwrapping_nursery() as nursery,
     ):
-        bind, port = local.http
-        http = partial(serve_http, member, bind=bind, port=port, token=cluster.token, stop=ending.set)
-        log.info("serving HTTP at %s", await nursery.start(http))
+        nursery.start_soon(gate.serve, AppState(member, gate.logs, ending.set))
         async for event in member.events():
             if isinstance(event, failover.Stopped):
                 nursery.cancel_scope.cancel()
@@ -136,7 +144,7 @@ async def _shut_down(ending: trio.Event, runner: CommandRunner | None, everythin
 
 def _command_environment(cluster: ClusterFile, local: LocalConfig) -> dict[str, str]:
     bind, port = local.http
-    here = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(bind, bind)  # noqa: S104
+    here = _WILDCARDS.get(bind, bind)
     here = f"[{here}]" if ":" in here else here
     # The command's processes inherit `mark` in an environment variable, which is used later to find them. The
     # value must be unique on this computer, but another cluster might use the same member name. The hash is

@@ -9,6 +9,7 @@ from collections.abc import Callable
 import trio
 
 import failover
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service.http.app_state import RETRY_AFTER, AppState
 from failover.service.http.auth import Auth
 from failover.service.http.connection import Connection, Respond
@@ -56,15 +57,22 @@ async def serve_http(
     """
     if not isinstance(member.state, ServiceView):
         raise failover.UsageError("the member must be opened with a ServiceMachine")
-    guard = Auth(bind, token)
-    listeners = await listen(bind, port)
+    auth = Auth(bind, token)
     with open_log() as logs:
-        served = AppState(member, logs, stop)
-        site = Router(served, guard)
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(requeue_expired, served)
-            await nursery.start(trio.serve_listeners, ConnectionLimiter(site.respond).serve, listeners)
-            task_status.started(url_of(bind, listeners[0]))
+        app = AppState(member, logs, stop)
+        async with open_unwrapping_nursery() as nursery:
+            nursery.start_soon(requeue_expired, app)
+            task_status.started(await nursery.start(serve_requests, Router(app, auth).respond, bind, port))
+
+
+async def serve_requests(
+    respond: Respond, bind: str, port: int, *, task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED
+) -> None:
+    """Listen on `bind` and `port`, and pass each request to `respond`. Reports the URL through `task_status`."""
+    listeners = await listen(bind, port)
+    async with trio.open_nursery() as nursery:
+        await nursery.start(trio.serve_listeners, ConnectionLimiter(respond).serve, listeners)
+        task_status.started(url_of(bind, listeners[0]))
 
 
 class ConnectionLimiter:
