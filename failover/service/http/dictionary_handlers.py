@@ -23,7 +23,7 @@ from failover.service.http.app_state import AppState
 from failover.service.http.messages import BYTES, HttpError, Request, Response, Stream, from_path, json_response
 from failover.service.state import DICTIONARY
 
-LIMIT_MAX = 1_000
+LIMIT, LIMIT_MAX = 100, 1_000
 LIST_SIZE_MAX = 256 * 1024
 """Approximate limit on the total size of the values in one `GET /kv` response, in bytes.
 
@@ -65,7 +65,7 @@ async def list_values(app: AppState, request: Request, _: str) -> Response | Str
     prefix = request.query.get("prefix", "").encode()
     if "watch" in request.query:
         return Stream(_watch(app, prefix, with_present=request.query["watch"] != "changes"))
-    limit = int(request.number("limit", 100, 1, LIMIT_MAX))
+    limit = int(request.number("limit", LIMIT, 1, LIMIT_MAX))
     after = request.query.get("after", "").encode()
     tree = (await app.read(request)).dictionary.tree
     entries: list[dict[str, Any]] = []

@@ -12,7 +12,8 @@ from failover.service.http.app_state import AppState, to_http_error
 from failover.service.http.auth import Auth
 from failover.service.http.messages import HttpError, Request, Response, Stream
 from failover.service.http.pages import load_pages
-from failover.service.http.routes import ROUTES, Route
+from failover.service.http.route import Route
+from failover.service.http.routes import ROUTES
 
 log = logging.getLogger("failover")
 

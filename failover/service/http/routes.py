@@ -2,173 +2,108 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
-
+from failover.machines.dictionary_machine import KEY_SIZE_MAX, VALUE_SIZE_MAX
+from failover.machines.queue_machine import BODY_SIZE_MAX, HOLD_MAX_S, HOLD_MIN_S, TOPIC_SIZE_MAX
+from failover.service import idempotency_cache
 from failover.service.http import dictionary_handlers as kv
 from failover.service.http import member_handlers as member
 from failover.service.http import queue_handlers as queue
-from failover.service.http.app_state import AppState
 from failover.service.http.auth import Access
-from failover.service.http.messages import Request, Response, Stream
+from failover.service.http.messages import EVENTS, JSON
 from failover.service.http.metrics import metrics
-
-Handler = Callable[[AppState, Request, str], Awaitable[Response | Stream]]
-
-
-@dataclass(frozen=True, slots=True)
-class Route:
-    """One endpoint of the HTTP API, with its handler and its documentation."""
-
-    method: str
-    path: str
-    """The path template, with at most one parameter in braces. In `/kv/{key}`, the key may contain slashes."""
-    handler: Handler
-    summary: str
-    access: Access = Access.USERS
-    query: tuple[tuple[str, str], ...] = ()
-    """The name and description of each query parameter."""
-    headers: tuple[tuple[str, str], ...] = ()
-    body: str = ""
-    """An example request body for the API documentation.
-
-    If the example starts with `{`, the documentation gives its content type as JSON.
-    """
-
-    @property
-    def is_safe(self) -> bool:
-        """Whether the route is read-only, and may therefore also be requested with HEAD."""
-        return self.method == "GET" and self.handler is not queue.pop_message
-
-
-STALE = (
-    "stale",
-    "Read this member's local state without contacting the host; the result may be slightly out of date",
+from failover.service.http.route import (
+    BOOLEAN,
+    INTEGER,
+    NUMBER,
+    OPTIONAL_STRING,
+    STRING,
+    SUCCESS,
+    Body,
+    Parameter,
+    Route,
+    array_of,
+    bytes_body,
+    events_body,
+    json_body,
+    object_of,
+    text_body,
 )
-WAIT = ("wait", "Seconds to wait for a message, from 0 to 60 (default 0)")
-KEY = (
-    "Idempotency-Key",
-    "A unique key of 1 to 128 bytes; a write that is retried with the same key is applied only once",
-)
+from failover.service.log_stream import LEVELS
 
-ROUTES = (
-    Route("GET", "/host", member.is_host, "Return 200 on the host and 503 on other members", Access.ANYBODY),
+# --- monitoring and administration ---
+
+_STATUS = json_body(
+    "The member's status, with IDs in hexadecimal. Only the main fields are listed here",
+    name=STRING,
+    member=STRING,
+    host=OPTIONAL_STRING,
+    term=INTEGER,
+    applied_index=INTEGER,
+    members=array_of(object_of(member=STRING, name=STRING, kind=STRING, is_host=BOOLEAN, is_connected=BOOLEAN)),
+)
+_NO_SUCH_MEMBER = "No member, or more than one, has this name or ID"
+
+_MEMBER_ROUTES = (
+    Route(
+        "GET",
+        "/host",
+        member.is_host,
+        "Return 200 on the host and 503 on other members",
+        Access.ANYBODY,
+        responses={200: text_body("This member is the host"), 503: text_body("This member is not the host")},
+    ),
     Route(
         "GET",
         "/ready",
         member.is_ready,
         "Return 200 if this member knows which member is the host, and 503 otherwise",
         Access.ANYBODY,
+        responses={200: text_body("This member is ready"), 503: text_body("This member is not ready")},
     ),
-    Route("GET", "/live", member.is_live, "Return 200 if this member is running", Access.ANYBODY),
-    Route("GET", "/status", member.status, "Get the status of this member and its view of the cluster"),
-    Route("GET", "/metrics", metrics, "Get metrics in the Prometheus text format"),
+    Route(
+        "GET",
+        "/live",
+        member.is_live,
+        "Return 200 if this member is running",
+        Access.ANYBODY,
+        responses={200: text_body("This member is running")},
+    ),
+    Route(
+        "GET",
+        "/status",
+        member.status,
+        "Get the status of this member and its view of the cluster",
+        responses={200: _STATUS},
+    ),
+    Route(
+        "GET",
+        "/metrics",
+        metrics,
+        "Get metrics in the Prometheus text format",
+        responses={200: text_body("The metrics")},
+    ),
     Route(
         "GET",
         "/log",
         member.follow_log,
         "Stream this member's recent and new log lines as server-sent events",
-        query=(("level", "Minimum level: trace, debug, info, warning, error or critical (default info)"),),
-    ),
-    Route(
-        "GET",
-        "/kv",
-        kv.list_values,
-        "List key-value pairs in key order; with `watch`, stream changes as server-sent events",
-        query=(
-            ("prefix", "Return only keys that start with this prefix"),
-            ("limit", "Maximum number of entries, from 1 to 1000 (default 100)"),
-            (
-                "after",
-                "Return only keys after this one; pass `next` from the previous response to get the next page",
-            ),
-            (
-                "watch",
-                "Stream the current entries and then each change as server-sent events; `watch=changes` "
-                "streams only the changes",
-            ),
-            STALE,
+        parameters=(
+            Parameter("query", "level", "Minimum level", {**STRING, "enum": list(LEVELS), "default": "info"}),
         ),
+        responses={200: events_body("One event for each log line")},
     ),
-    Route(
-        "GET",
-        "/kv/{key}",
-        kv.get_value,
-        "Get the value of a key and its ETag",
-        query=(STALE,),
-        headers=(("If-None-Match", "Return 304 if the value still has this ETag"),),
-    ),
-    Route(
-        "PUT",
-        "/kv/{key}",
-        kv.put_value,
-        "Set the value of a key (at most 60000 bytes)",
-        headers=(
-            ("If-Match", "Write only if the current value has this ETag; otherwise return 412"),
-            ("If-None-Match", "With `*`, write only if the key does not exist; otherwise return 412"),
-            KEY,
-        ),
-        body="blue",
-    ),
-    Route(
-        "DELETE",
-        "/kv/{key}",
-        kv.delete_value,
-        "Delete a key",
-        headers=(("If-Match", "Delete only if the current value has this ETag; otherwise return 412"), KEY),
-    ),
-    Route("PUT", "/topic", queue.make_topic, "Create a topic", headers=(KEY,), body='{"topic": "mail"}'),
-    Route("GET", "/topic", queue.list_topics, "List all topics", query=(STALE,)),
-    Route("GET", "/topic/{topic}", queue.count_messages, "Count the messages waiting in a topic", query=(STALE,)),
-    Route(
-        "DELETE",
-        "/topic/{topic}",
-        queue.forget_topic,
-        "Delete a topic; once its remaining messages are consumed, it is no longer listed and accepts no new ones",
-    ),
-    Route(
-        "PUT",
-        "/message",
-        queue.put_message,
-        "Append a message to a topic (any JSON value of at most 60000 bytes)",
-        headers=(KEY,),
-        body='{"topic": "mail", "message": "hello"}',
-    ),
-    Route(
-        "GET",
-        "/message/{topic}",
-        queue.pop_message,
-        "Remove and return the oldest message of a topic",
-        query=(WAIT,),
-    ),
-    Route(
-        "POST",
-        "/message/{topic}",
-        queue.borrow_message,
-        "Receive the oldest message of a topic; the message is redelivered unless acknowledged within "
-        "`hold` seconds",
-        query=(WAIT, ("hold", "Visibility timeout in seconds, from 1 to 3600 (default 30)")),
-    ),
-    Route("POST", "/taken/{id}/done", queue.finish_message, "Acknowledge a received message, which deletes it"),
-    Route(
-        "POST",
-        "/taken/{id}/back",
-        queue.return_message,
-        "Return a received message to the queue for immediate redelivery",
-    ),
-    Route(
-        "POST",
-        "/taken/{id}/keep",
-        queue.keep_message,
-        "Postpone the redelivery of a received message by restarting its visibility timeout",
-    ),
+)
+
+_ADMINISTRATION_ROUTES = (
     Route(
         "POST",
         "/hand-over",
         member.hand_over,
         "Transfer the host role to another member",
         Access.PROVEN,
-        query=(("to", "Name or ID of the member that should become the host"),),
+        parameters=(Parameter("query", "to", "Name or ID of the member that should become the host"),),
+        responses={202: SUCCESS},
+        errors={404: _NO_SUCH_MEMBER, 409: "The host refused the transfer"},
     ),
     Route(
         "POST",
@@ -176,6 +111,8 @@ ROUTES = (
         member.remove,
         "Remove a member from the cluster permanently",
         Access.PROVEN,
+        parameters=(Parameter("path", "id", "The member's name or ID", example="ID"),),
+        errors={404: _NO_SUCH_MEMBER, 409: "The host refused the removal"},
     ),
     Route(
         "POST",
@@ -183,5 +120,236 @@ ROUTES = (
         member.stop,
         "Stop this member; if it is the host, transfer that role to another member first",
         Access.PROVEN,
+        responses={202: SUCCESS},
+        errors={409: "This member cannot be stopped over HTTP"},
     ),
 )
+
+# --- the key-value store ---
+
+_STALE = Parameter(
+    "query",
+    "stale",
+    "Read this member's local state without contacting the host; the result may be out of date",
+    BOOLEAN,
+)
+_IDEMPOTENCY_KEY = Parameter(
+    "header",
+    "Idempotency-Key",
+    "A unique key; a write that is retried with the same key is applied only once",
+    {**STRING, "maxLength": idempotency_cache.KEY_SIZE_MAX},
+)
+_KEY_REUSED = {422: "The Idempotency-Key was already used for a different write"}
+_FULL = {507: "The size limit of the replicated state has been reached"}
+_KEY = Parameter(
+    "path",
+    "key",
+    f"At most {KEY_SIZE_MAX} bytes of UTF-8; may contain slashes",
+    {**STRING, "minLength": 1, "maxLength": KEY_SIZE_MAX},
+    "color",
+)
+_CONDITIONS = (
+    Parameter("header", "If-Match", "Proceed only if the value has one of these ETags, or with `*`, if it exists"),
+    Parameter(
+        "header",
+        "If-None-Match",
+        "Proceed only if the value has none of these ETags, or with `*`, if it does not exist",
+    ),
+)
+_UNMET = {412: "The If-Match or If-None-Match condition is false"}
+_ETAG = ("ETag", "The hash of the value")
+_ENTRY = {
+    **object_of(key=STRING, etag=STRING),
+    "oneOf": [object_of(value=STRING), object_of(base64={**STRING, "contentEncoding": "base64"})],
+}
+
+_DICTIONARY_ROUTES = (
+    Route(
+        "GET",
+        "/kv",
+        kv.list_values,
+        "List key-value pairs in key order; with `watch`, stream changes as server-sent events",
+        parameters=(
+            Parameter("query", "prefix", "Return only keys that start with this prefix"),
+            Parameter(
+                "query",
+                "limit",
+                "Maximum number of entries",
+                {**INTEGER, "minimum": 1, "maximum": kv.LIMIT_MAX, "default": kv.LIMIT},
+            ),
+            Parameter(
+                "query",
+                "after",
+                "Return only keys after this one; pass `next` from the previous response to get the next page",
+            ),
+            Parameter(
+                "query",
+                "watch",
+                "Stream the current entries and then each change as server-sent events; `watch=changes` "
+                "streams only the changes",
+                {**STRING, "enum": ["", "true", "false", "changes"]},
+            ),
+            _STALE,
+        ),
+        responses={
+            200: Body(
+                "One page of entries, or with `watch`, a stream of events",
+                {JSON: object_of(entries=array_of(_ENTRY), next=OPTIONAL_STRING), EVENTS: STRING},
+            )
+        },
+    ),
+    Route(
+        "GET",
+        "/kv/{key}",
+        kv.get_value,
+        "Get the value of a key and its ETag",
+        parameters=(_KEY, _STALE, *_CONDITIONS),
+        responses={
+            200: bytes_body("The value", None, _ETAG),
+            304: Body("The value matches If-None-Match", headers=(_ETAG,)),
+        },
+        errors={404: "The key does not exist"} | _UNMET,
+    ),
+    Route(
+        "PUT",
+        "/kv/{key}",
+        kv.put_value,
+        "Set the value of a key",
+        parameters=(_KEY, *_CONDITIONS, _IDEMPOTENCY_KEY),
+        body=bytes_body(f"The value, at most {VALUE_SIZE_MAX} bytes", "blue"),
+        responses={204: Body("The value was written", headers=(_ETAG,))},
+        errors=_UNMET | _KEY_REUSED | _FULL,
+    ),
+    Route(
+        "DELETE",
+        "/kv/{key}",
+        kv.delete_value,
+        "Delete a key",
+        parameters=(_KEY, *_CONDITIONS, _IDEMPOTENCY_KEY),
+        responses={204: Body("The key was deleted, or did not exist")},
+        errors=_UNMET | _KEY_REUSED,
+    ),
+)
+
+# --- the queue ---
+
+_TOPIC_NAME = {
+    **STRING,
+    "description": f"At most {TOPIC_SIZE_MAX} bytes of UTF-8, not starting with a null character",
+    "minLength": 1,
+    "maxLength": TOPIC_SIZE_MAX,
+    "pattern": r"^[^\x00]",
+}
+_TOPIC = Parameter("path", "topic", "The topic's name", _TOPIC_NAME, "mail")
+_MESSAGE = {"description": f"Any JSON value of at most {BODY_SIZE_MAX} bytes"}
+_WAIT = Parameter(
+    "query",
+    "wait",
+    "Seconds to wait for a message",
+    {**NUMBER, "minimum": 0, "maximum": queue.WAIT_MAX_S, "default": 0},
+)
+_HOLD = Parameter(
+    "query",
+    "hold",
+    "Visibility timeout in seconds",
+    {**NUMBER, "minimum": HOLD_MIN_S, "maximum": HOLD_MAX_S, "default": queue.HOLD_S},
+)
+_RECEIPT = {**STRING, "pattern": "^[0-9]{1,18}-[0-9]{1,18}$"}
+_TAKEN = Parameter("path", "id", "The `id` that `POST /message/{topic}` returned", _RECEIPT, "4711-4700")
+_NO_TOPIC = {404: "The topic does not exist"}
+_NO_MESSAGE = {404: "The topic is empty or does not exist"}
+_NOT_HELD = {409: "The message was already acknowledged or requeued, or its visibility timeout expired"}
+
+_QUEUE_ROUTES = (
+    Route(
+        "PUT",
+        "/topic",
+        queue.make_topic,
+        "Create a topic",
+        parameters=(_IDEMPOTENCY_KEY,),
+        body=json_body("The topic to create", {"topic": "mail"}, topic=_TOPIC_NAME),
+        errors={409: "The topic already exists"} | _KEY_REUSED | _FULL,
+    ),
+    Route(
+        "GET",
+        "/topic",
+        queue.list_topics,
+        "List all topics",
+        parameters=(_STALE,),
+        responses={200: json_body("The topics, sorted by name", success=BOOLEAN, topics=array_of(STRING))},
+    ),
+    Route(
+        "GET",
+        "/topic/{topic}",
+        queue.count_messages,
+        "Count the messages waiting in a topic",
+        parameters=(_TOPIC, _STALE),
+        responses={200: json_body("The number of messages", success=BOOLEAN, waiting=INTEGER)},
+        errors=_NO_TOPIC,
+    ),
+    Route(
+        "DELETE",
+        "/topic/{topic}",
+        queue.forget_topic,
+        "Delete a topic; once its remaining messages are consumed, it is no longer listed and accepts no new ones",
+        parameters=(_TOPIC, _IDEMPOTENCY_KEY),
+        errors=_KEY_REUSED,
+    ),
+    Route(
+        "PUT",
+        "/message",
+        queue.put_message,
+        "Append a message to a topic",
+        parameters=(_IDEMPOTENCY_KEY,),
+        body=json_body(
+            "The message and its topic", {"topic": "mail", "message": "hello"}, topic=_TOPIC_NAME, message=_MESSAGE
+        ),
+        errors=_NO_TOPIC | _KEY_REUSED | _FULL,
+    ),
+    Route(
+        "GET",
+        "/message/{topic}",
+        queue.pop_message,
+        "Remove and return the oldest message of a topic",
+        parameters=(_TOPIC, _WAIT),
+        responses={200: json_body("The message", success=BOOLEAN, message=_MESSAGE)},
+        errors=_NO_MESSAGE,
+        consumes=True,
+    ),
+    Route(
+        "POST",
+        "/message/{topic}",
+        queue.borrow_message,
+        "Receive the oldest message of a topic; the message is redelivered unless acknowledged within "
+        "`hold` seconds",
+        parameters=(_TOPIC, _WAIT, _HOLD),
+        responses={200: json_body("The message", success=BOOLEAN, id=_RECEIPT, hold=NUMBER, message=_MESSAGE)},
+        errors=_NO_MESSAGE,
+    ),
+    Route(
+        "POST",
+        "/taken/{id}/done",
+        queue.finish_message,
+        "Acknowledge a received message, which deletes it",
+        parameters=(_TAKEN,),
+        errors=_NOT_HELD,
+    ),
+    Route(
+        "POST",
+        "/taken/{id}/back",
+        queue.return_message,
+        "Return a received message to the queue for immediate redelivery",
+        parameters=(_TAKEN,),
+        errors=_NOT_HELD,
+    ),
+    Route(
+        "POST",
+        "/taken/{id}/keep",
+        queue.keep_message,
+        "Postpone the redelivery of a received message by restarting its visibility timeout",
+        parameters=(_TAKEN,),
+        errors=_NOT_HELD,
+    ),
+)
+
+ROUTES = (*_MEMBER_ROUTES, *_DICTIONARY_ROUTES, *_QUEUE_ROUTES, *_ADMINISTRATION_ROUTES)

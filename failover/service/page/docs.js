@@ -19,10 +19,19 @@ function command(path, method, call) {
   if (method !== "get") parts.push("-X", method.toUpperCase());
   if (call.security?.length === 1) parts.push("-H", quoted("Authorization: Bearer TOKEN"));
   const body = Object.values(call.requestBody?.content ?? {})[0];
-  if (body) parts.push("-d", quoted(body.example));
-  const example = { key: "color", topic: "mail", id: "ID" };
-  parts.push(location.origin + path.replace(/{(\w+)}/, (_, name) => example[name]));
+  if (body?.example) parts.push("-d", quoted(typeof body.example === "string" ? body.example : JSON.stringify(body.example)));
+  const example = call.parameters.find((parameter) => parameter.in === "path")?.example;
+  parts.push(location.origin + path.replace(/{(\w+)}/, (_, name) => example ?? name.toUpperCase()));
   return parts.join(" ");
+}
+
+function allowedValues(schema) {
+  const notes = [];
+  if (schema.enum) notes.push(schema.enum.filter(Boolean).map((value) => `\`${value}\``).join(", "));
+  if ("maximum" in schema) notes.push(`from ${schema.minimum} to ${schema.maximum}`);
+  if ("maxLength" in schema) notes.push(`at most ${schema.maxLength} bytes`);
+  if ("default" in schema) notes.push(`default ${schema.default}`);
+  return notes.length ? ` (${notes.join("; ")})` : "";
 }
 
 function section(path, method, call) {
@@ -35,7 +44,7 @@ function section(path, method, call) {
     const list = make("dl");
     for (const parameter of parameters) {
       const name = parameter.in === "query" ? `?${parameter.name}` : parameter.name;
-      list.append(make("dt", make("code", name)), withCode("dd", parameter.description));
+      list.append(make("dt", make("code", name)), withCode("dd", parameter.description + allowedValues(parameter.schema)));
     }
     element.append(list);
   }
