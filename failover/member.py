@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from typing import TYPE_CHECKING, Generic, Literal, cast
 
 import trio
@@ -615,6 +615,7 @@ async def open_member(
                 is_witness=is_witness,
                 application=Application.of(machine),
                 relay=relays,
+                is_group=group is not None,
             )
             line = None
             if group is not None:
@@ -622,7 +623,8 @@ async def open_member(
 
                 line = BootstrapChannel(group, socket, surroundings)
                 start = await bootstrap_group(line, store, opened_transport, start)
-            opened = await open_identity(store, opened_transport, surroundings, start)
+            with line.join_errors() if line is not None else nullcontext():
+                opened = await open_identity(store, opened_transport, surroundings, start)
             async with open_unwrapping_nursery() as nursery:
                 parts = Components(
                     startup=opened,

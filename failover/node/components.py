@@ -75,6 +75,8 @@ class Components:
     ) -> None:
         self.startup = startup
         self.transport = transport
+        self.other_cluster = ""
+        """The value of `Status.other_cluster`, which `GroupAnnouncer` keeps up to date."""
         me, clock, real = startup.identity.member, surroundings.clock, transport.real
         stored = storage.load()
         self.replica = Replica(machine, surroundings.level)
@@ -133,7 +135,9 @@ class Components:
             dropped=self.short_codes.dropped,
         )
         self.divergence = DivergenceCheck(context)
-        self.generations = Generations(context, self.requests, self.directory, self.divergence)
+        self.generations = Generations(
+            context, self.requests, self.directory, self.divergence, is_group=startup.is_group
+        )
 
         # Components for running the server function and handling host migration.
         self.host_changes = HostChanges(context, self.directory.info)
@@ -206,7 +210,7 @@ def _restore(replica: Replica, index: LogIndex, storage: Storage) -> None:
         replica.restore(index, storage.read_snapshot())
     except MalformedBytes as error:
         raise StorageCorrupt(
-            f"cannot read the storage's snapshot ({error}); join again with a ticket and a new storage "
+            f"cannot read the storage's snapshot ({error}); join again as a new member, with a new storage "
             "file (the current file was not modified)"
         ) from None
 

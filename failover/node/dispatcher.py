@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+
 from failover.errors import MachineFailed
 from failover.events import MemberJoined, MemberLeft, VersionRaised
 from failover.ids import MemberId
@@ -25,11 +27,14 @@ from failover.messages import (
 )
 from failover.node.components import Components
 from failover.node.runtime.trio_tools import ki_protected
+from failover.raft.core import Core
 from failover.raft.effects import Effects
 from failover.raft.messages import Entry
 from failover.raft.status import CoreView
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, AdmitWitness, Caller, RemoveMember, SystemAction
+
+log = logging.getLogger("failover.events")
 
 
 @ki_protected
@@ -46,6 +51,8 @@ class Dispatcher:
 
         It is remembered so that `VersionRaised` is emitted only once per upgrade.
         """
+        self._stored_index = components.engine.with_core(Core.status).last_index
+        """The index of the last entry that was in the log at startup."""
         components.replica.on_action = self._on_action
 
     def on_view(self, view: CoreView, previous_contact: tuple[float, float]) -> None:
@@ -140,7 +147,22 @@ class Dispatcher:
         elif isinstance(action, RemoveMember):
             self._components.lifecycle.was_removed |= action.member == self._me
             self._components.presence.disconnect(action.member)
-            self._emit(MemberLeft(action.member, before.name_of(action.member), action.is_removal))
+            self._report_departure(action, before)
+
+    def _report_departure(self, action: RemoveMember, before: ClusterInfo) -> None:
+        """Emit `MemberLeft`, and log it unless the line would mislead an operator.
+
+        A member replays old departures at every start, and when it joins. One of them may concern the member's own
+        predecessor, which had the same name.
+        """
+        parts, name = self._components, before.name_of(action.member)
+        is_other = action.member != self._me
+        is_old = parts.replica.applied_index <= self._stored_index or self._me not in before.members
+        is_predecessor = parts.startup.is_group and name == parts.startup.info.name
+        if is_other and is_predecessor and not is_old:
+            log.info("this member has replaced an earlier member named %s", name)
+        is_logged = not (is_other and (is_old or is_predecessor))
+        self._emit(MemberLeft(action.member, name, action.is_removal), is_logged=is_logged)
 
     def _on_restored(self) -> None:
         self._components.directory.sync()

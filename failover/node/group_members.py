@@ -16,16 +16,20 @@ from failover.net.addresses import Address
 from failover.net.tickets import Ticket
 from failover.node.bootstrap.group import (
     BOOTSTRAP_CODEC,
+    Announcement,
     ClusterCreated,
+    CurrentSecrets,
     Hello,
     NeverHadHost,
     NoHost,
     OtherCluster,
+    Removed,
     Welcome,
 )
 from failover.node.bootstrap.group_contact import NOT_STARTED, NOTE_FOUNDING, POLL_INTERVAL_S, BootstrapChannel
 from failover.node.bootstrap.group_start import REACHABLE_S
 from failover.node.components import Components
+from failover.node.group_announcer import GroupAnnouncer
 from failover.node.status import members_of
 from failover.raft.core import Core
 from failover.state.log_records import RemoveMember
@@ -74,7 +78,9 @@ class GroupMembers:
         self._hellos: dict[MemberId, float] = {}
         """When the last `Hello` arrived from each computer that is not an initial member of this cluster."""
         self._tickets: dict[MemberId, tuple[float, str]] = {}
+        """The issue time and text of the ticket for each computer that has yet to join."""
         self._disconnected_since: dict[MemberId, float] = {}
+        self._announcer = GroupAnnouncer(components, channel)
 
     async def run(self) -> NoReturn:
         """Handle bootstrap messages and remove members that have been replaced, until cancelled."""
@@ -99,12 +105,19 @@ class GroupMembers:
                             self._give_up(
                                 "the other computers in the group created a cluster without this computer"
                             )
+                        case Announcement():
+                            self._announcer.on_announcement(message, source, clock())
+                        case CurrentSecrets():
+                            self._announcer.on_secrets(message)
+                        case Removed():
+                            self._announcer.on_removed(message)
                         case _:
                             pass
                 if clock() >= prune_at:
                     prune_at = clock() + PRUNE_INTERVAL_S
                     if self._has_only_initial_entries:
                         self._channel.send_to_all(NeverHadHost(self._cluster))
+                    self._announcer.tick(clock())
                     nursery.start_soon(self._prune)
                 await trio.sleep(POLL_INTERVAL_S)
 
@@ -140,6 +153,8 @@ class GroupMembers:
         A computer sends `Hello` while it has no cluster. If too many of the group's computers are in that state,
         the remaining computers cannot form a quorum.
         """
+        if hello.group != self._channel.group.digest():
+            return False
         if self._components.engine.view.leader is not None:
             self._host_deadline = now + FIRST_HOST_S
         if self._founding is None or hello.member not in {each.member for each in self._founding.members}:
@@ -155,6 +170,8 @@ class GroupMembers:
 
         If the sender is one of this cluster's initial members, the reply is `ClusterCreated`. For any other
         sender, the host replies with a ticket. If the cluster has no leader, this member replies with `NoHost`.
+
+        The sender's address list may differ from this member's, as it does while a computer is added or moved.
         """
         founding = self._founding
         if founding is not None and hello.member in {each.member for each in founding.members}:
@@ -189,11 +206,12 @@ class GroupMembers:
             for each, is_connected in connected.items()
             if not is_connected
         }
-        joined = {key for key in self._tickets if key in connected}
+        # Forget a ticket as soon as it is used. If its member were removed later, the ticket would look unused.
+        self._tickets = {key: ticket for key, ticket in self._tickets.items() if key not in connected}
         if (
             self._components.server.session is None
             or len(members) <= self._channel.group.machines
-            or len(joined) < len(self._tickets)  # removing a member would invalidate the unused tickets
+            or self._tickets  # removing a member would invalidate the unused tickets
         ):
             return
         names = {each.name for each in members if each.is_connected}

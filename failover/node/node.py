@@ -209,9 +209,8 @@ class Node:
             if lifecycle.error is not None:
                 raise lifecycle.error
             if lifecycle.was_removed:
-                raise NotAdmitted(
-                    "this member was removed before it received the state of the game; ask for a new ticket"
-                )
+                remedy = "join as a new member" if self.parts.startup.is_group else "ask for a new ticket"
+                raise NotAdmitted(f"this member was removed before it received the state of the game; {remedy}")
             lifecycle.check_open()
             with trio.move_on_after(FIRST_STATE_POLL_S):
                 await lifecycle.changed.park()

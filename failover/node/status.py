@@ -149,6 +149,11 @@ class Status:
     """
     relay: RelayStatus | None = None
     """The state of the connection to the relay server, or None if this member uses no relay."""
+    other_cluster: str = ""
+    """A warning that some computers of this member's `Group` run a separate cluster, or "" if none do.
+
+    The text names those computers and states the remedy. It is cleared ten seconds after they stop responding.
+    """
 
     @property
     def storage_error(self) -> str:
@@ -190,6 +195,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
         slow_snapshot_ms=components.snapshots.watch.slow_ms,
         inactive=components.context.inactive_members(),
         relay=components.relay.status(),
+        other_cluster=components.other_cluster,
     )
 
 

@@ -423,7 +423,7 @@ class Core:
             return "a quorum may still be reachable; wait for QuorumLost"
         return ""
 
-    def begin_generation(self, command: bytes, now: float) -> Entry:
+    def begin_generation(self, command: bytes, now: float, term_min: int = 0) -> Entry:
         """Force recovery from quorum loss, by appending a membership that contains only this member.
 
         This is the only operation that breaks Raft's rules. The other members might have committed entries that
@@ -432,12 +432,14 @@ class Core:
 
         This member keeps its whole log. Even entries that look uncommitted here might have been committed by other
         members. This member then wins an election as the only voter, and commits every entry.
+
+        The new generation starts in the next term, or in `term_min` if that is higher.
         """
         assert not self.recovery_blocker(now)
         state = self._state
         self._follower_role.leader_commit_index = LogIndex(0)
         # The new term and the new membership entry reach the disk in the same write.
-        self._become_follower(Term(state.term + 1), None, now)
+        self._become_follower(Term(max(state.term + 1, term_min)), None, now)
         entry = Entry(LogIndex(state.log.last_index + 1), state.term, command, Membership(frozenset({state.me})))
         state.log.append(entry)
         return entry

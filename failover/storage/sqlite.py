@@ -224,7 +224,7 @@ class SqliteStorage:
         if recorded is not None and now.is_copy_of(recorded):
             raise StorageCopied(
                 f"{self.path} is a copy of another storage file on this computer; move the copy elsewhere "
-                "and join again with a ticket and a new storage file"
+                "and join again as a new member, with a new storage file"
             )
         if now != recorded:
             with self._transaction():

@@ -74,7 +74,7 @@ _PRAGMAS = (
     ("temp_store", "MEMORY"),
 )
 
-_MOVE_AWAY = "move it elsewhere and join again with a ticket (the file was not modified)"
+_MOVE_AWAY = "move it elsewhere and join again as a new member (the file was not modified)"
 
 # SQLite's primary result codes (https://www.sqlite.org/rescode.html), grouped by the exception that they map to.
 _IN_USE = {sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED}

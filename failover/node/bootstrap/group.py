@@ -2,7 +2,8 @@
 
 This module also defines the bootstrap messages, which the computers exchange before they have a cluster. Each
 bootstrap datagram is encrypted and authenticated with the group's shared secret. These datagrams share a UDP port
-with the member's other traffic, and are recognized by their first byte.
+with the member's other traffic, and are recognized by their first byte. Members use the same kind of datagram to
+find each other again (see `node.group_announcer`).
 """
 
 from __future__ import annotations
@@ -15,21 +16,26 @@ from typing import Annotated, Protocol, runtime_checkable
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
-from failover.encoding.bounds import MaxSize
+from failover.encoding.bounds import MaxSize, Range
 from failover.encoding.codec import Codec
 from failover.errors import BadAddress, MalformedBytes, UsageError
-from failover.ids import ClusterId, MemberId
+from failover.ids import ClusterId, Generation, MemberId
 from failover.net import host_names
 from failover.net.addresses import Address
 from failover.net.datagram import DATAGRAM_SIZE_MAX
 from failover.net.host_names import HostName
+from failover.net.secrets import Secrets
 from failover.net.sockets import Transport, UdpTransport
 from failover.node.bootstrap.static_bootstrap import INITIAL_MEMBERS_MAX, StaticBootstrap
 from failover.state.log_records import Name, Versions
 
 SECRET_SIZE_MIN = 16
-FIRST_BYTE = b"G"
-"""The first byte of every bootstrap datagram. All other datagrams start with a byte from 1 to 15."""
+FIRST_BYTE, MEMBER_FIRST_BYTE = FIRST_BYTES = (b"G", b"M")
+"""The possible first bytes of a bootstrap datagram. All other datagrams start with a byte from 1 to 15.
+
+`MEMBER_FIRST_BYTE` marks the messages that older releases do not know. Those releases drop such a datagram
+silently. With `FIRST_BYTE`, they would warn that the sender has a different secret.
+"""
 NONCE_SIZE = 12
 QUEUED_DATAGRAMS_MAX = 64
 
@@ -157,7 +163,43 @@ class OtherCluster:
     cluster: ClusterId
 
 
-BOOTSTRAP_CODEC = Codec({1: Hello, 2: ClusterCreated, 3: Welcome, 4: NoHost, 5: NeverHadHost, 6: OtherCluster})
+@dataclass(frozen=True, slots=True)
+class Announcement:
+    """Message sent periodically to the whole group by a member that has no host or is missing a peer."""
+
+    cluster: ClusterId
+    generation: Generation
+    member: MemberId
+    name: Name
+    addresses: Annotated[tuple[Annotated[str, MaxSize(64)], ...], MaxSize(2)]
+    secrets_version: Annotated[int, Range(0, 2**32 - 1)]
+    """The newest version of the cluster's secrets that the sender has."""
+    last_index: int
+    """The index of the last entry in the sender's log."""
+    is_reply: bool
+    """Whether this message answers another announcement. A reply is never answered."""
+
+
+@dataclass(frozen=True, slots=True)
+class CurrentSecrets:
+    """Reply to an `Announcement` from a member whose secrets are too old for a handshake."""
+
+    member: MemberId
+    """The intended recipient."""
+    secrets: Secrets
+
+
+@dataclass(frozen=True, slots=True)
+class Removed:
+    """Reply to an `Announcement` from a member that has been removed from the cluster."""
+
+    member: MemberId
+
+
+_MEMBER_KINDS: dict[int, type] = {7: Announcement, 8: CurrentSecrets, 9: Removed}
+BOOTSTRAP_CODEC = Codec(
+    {1: Hello, 2: ClusterCreated, 3: Welcome, 4: NoHost, 5: NeverHadHost, 6: OtherCluster} | _MEMBER_KINDS
+)
 
 
 class BootstrapCipher:
@@ -169,7 +211,7 @@ class BootstrapCipher:
     def encrypt(self, message: object, nonce: bytes) -> bytes:
         """Return the encrypted datagram for `message`. A nonce must never be used twice."""
         sealed = self._cipher.encrypt(nonce, BOOTSTRAP_CODEC.encode(message), None)
-        datagram = FIRST_BYTE + nonce + sealed
+        datagram = (MEMBER_FIRST_BYTE if type(message) in _MEMBER_KINDS.values() else FIRST_BYTE) + nonce + sealed
         assert len(datagram) <= DATAGRAM_SIZE_MAX
         return datagram
 
@@ -205,6 +247,6 @@ class GroupTransport(UdpTransport):
 
         Any bootstrap datagrams that are read along the way are added to `bootstrap_datagrams`.
         """
-        while (received := super().receive_nowait()) is not None and received[0][:1] == FIRST_BYTE:
+        while (received := super().receive_nowait()) is not None and received[0][:1] in FIRST_BYTES:
             self.bootstrap_datagrams.append(received)
         return received

@@ -5,13 +5,14 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import NoReturn
 
 import trio
 
-from failover.errors import FoundedElsewhere, MalformedBytes, UsageError
+from failover.encoding.codec import UnknownKind
+from failover.errors import FoundedElsewhere, MalformedBytes, NotAdmitted, Unreachable, UsageError
 from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term
 from failover.net.addresses import Address
 from failover.net.crypto.noise import public_key
@@ -109,18 +110,20 @@ class BootstrapChannel:
     def received(self) -> Iterator[tuple[object, Address]]:
         """Yield each queued bootstrap message with its source address.
 
-        Messages from a computer that has a different secret or address list are skipped with a warning.
+        A message from a computer with a different secret is skipped with a warning. A `Hello` from a computer with
+        a different address list also causes a warning, but is not skipped.
         """
         while self._transport.bootstrap_datagrams:
             datagram, source = self._transport.bootstrap_datagrams.popleft()
             try:
                 message = self._cipher.decrypt_untrusted(datagram)
+            except UnknownKind:  # the sender has the right secret, but runs a newer release
+                continue
             except MalformedBytes as error:
                 self.warn_once((source.ip, "seal"), f"cannot read a bootstrap message from {source}: {error}")
                 continue
             if isinstance(message, Hello) and message.group != self.group.digest():
                 self.warn_once((source.ip, "group"), f"{source} is configured with a different group")
-                continue
             yield message, source
 
     def warn_once(self, warning_id: object, message: str) -> None:
@@ -128,6 +131,19 @@ class BootstrapChannel:
         if warning_id not in self._warned and len(self._warned) < 1000:
             self._warned.add(warning_id)
             log.warning("%s; all machines need the same addresses and secret", message)
+
+    @contextmanager
+    def join_errors(self) -> Iterator[None]:
+        """Reword the errors of a failed join for a `Group`, whose user never handles a ticket."""
+        try:
+            yield
+        except Unreachable as error:
+            raise Unreachable(
+                "the cluster did not admit this machine in time; check that a majority of its machines is "
+                "running, and that no firewall blocks UDP between them"
+            ) from error
+        except NotAdmitted as error:
+            raise NotAdmitted(str(error).removesuffix("; ask for a new ticket")) from error
 
 
 class GroupBootstrap:
@@ -181,7 +197,8 @@ class GroupBootstrap:
             self._channel.drain_socket()
             for message, source in self._channel.received():
                 match message:
-                    case Hello():
+                    # Computers that disagree about the group would also disagree about what a majority is.
+                    case Hello() if message.group == self._channel.group.digest():
                         self._source_addresses[message.member] = str(source)
                         self._start.on_hello(message, self._clock())
                     case ClusterCreated(founding) if self._info.member in {

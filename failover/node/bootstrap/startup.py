@@ -99,6 +99,8 @@ class StartupState:
     """
     relays: tuple[RelayName, ...] = ()
     """The relays that the application named. `peers.relay_server` is the one in use, which may be another."""
+    is_group: bool = False
+    """Whether the member was opened with a `Group`."""
 
 
 def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
@@ -226,6 +228,7 @@ class StartOptions:
     is_witness: bool
     application: Application
     relay: RelayOptions
+    is_group: bool = False
 
 
 async def bootstrap_group(
@@ -287,7 +290,16 @@ async def open_identity(
     peers.set_members({other.member: other.parsed_addresses() for other in known.members})
     has_joined |= rejoined is not None
     return StartupState(
-        identity, known, peers, info, incarnation, has_joined, start.addresses, rejoined, start.relay.named
+        identity,
+        known,
+        peers,
+        info,
+        incarnation,
+        has_joined,
+        start.addresses,
+        rejoined,
+        start.relay.named,
+        start.is_group,
     )
 
 

@@ -51,7 +51,7 @@ def storage_copied_error() -> StorageCopied:
     """Return the error that explains that this storage is a copy."""
     return StorageCopied(
         "this storage is a copy or an old backup: a peer remembers a run of this member that the file has "
-        "no record of; move the file elsewhere and join again with a ticket"
+        "no record of; move the file elsewhere and join again as a new member"
     )
 
 

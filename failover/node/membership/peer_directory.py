@@ -113,6 +113,14 @@ class PeerDirectory:
         This member asks while it knows no leader, because the host may be a member that it has not met yet.
         """
         self._introduced_at = -math.inf
+        self._announced: dict[MemberId, MemberInfo] = {}
+        """The addresses from which members of this member's `Group` last announced themselves, oldest first."""
+        self._announced_unknown: set[MemberId] = set()
+        """The announced members that are accepted as peers until the leader is known, like those in `_introduced`.
+
+        They may have joined while this member was offline, and may be the only ones left.
+        """
+        self._announced_secrets: tuple[Secrets, ...] = ()
 
     def sync(self) -> None:
         """Update the network layer with the current members, secrets and invites.
@@ -187,6 +195,8 @@ class PeerDirectory:
         for member in self._engine.view.members:
             info = self._stored_records.infos.get(member)
             members[member] = members.get(member) or (info.parsed_addresses() if info is not None else ())
+        for member in self._announced.keys() & members.keys():
+            members[member] = self._with_announced(member, members[member])
         members.pop(self._id, None)
         return members
 
@@ -204,6 +214,26 @@ class PeerDirectory:
         self.sync()
         self._loop.with_peers(lambda peers, now: peers.hurry(member, now))
 
+    def on_announced(self, info: MemberInfo) -> None:
+        """Try to reach a disconnected member of this member's `Group` at the addresses that it announced."""
+        self._announced.pop(info.member, None)
+        self._announced = dict([*self._announced.items(), (info.member, info)][-UNKNOWN_PEERS_MAX:])
+        cluster_info = self._replica.cluster_info
+        excluded = (*cluster_info.departed, *cluster_info.former) if cluster_info is not None else ()
+        is_gone = info.member in excluded or info.member in self._stored_records.departed
+        if self._engine.view.leader is None and not is_gone:
+            self._announced_unknown = (self._announced_unknown | {info.member}) & self._announced.keys()
+        self.retry(info.member)
+
+    def add_secrets(self, secrets: Secrets) -> None:
+        """Start using newer cluster secrets, which a member of this member's `Group` has sent."""
+        self._announced_secrets = (secrets,)
+        self.sync()
+
+    def _with_announced(self, member: MemberId, addresses: Addresses) -> Addresses:
+        announced = self._announced[member].parsed_addresses() if member in self._announced else ()
+        return tuple(dict.fromkeys((*announced, *addresses)))[:ADDRESSES_MAX]
+
     def _sync_secrets(self, cluster_info: ClusterInfo | None) -> None:
         """Give the network layer the newest cluster secrets that this member knows.
 
@@ -211,7 +241,8 @@ class PeerDirectory:
         replicated state can hold secrets that were replaced long ago. If this member used only those secrets, its
         peers would ignore it, and it would never receive the rest of the log.
         """
-        known = {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
+        known = {each.version: each for each in self._announced_secrets}
+        known |= {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
         known |= {each.version: each for each in self._startup.known.secrets}
         known |= {each.version: each for each in (cluster_info.secrets if cluster_info is not None else ())}
         newest = tuple(known[version] for version in sorted(known, reverse=True)[:SECRETS_MAX])
@@ -220,10 +251,10 @@ class PeerDirectory:
             self._loop.with_peers(lambda peers, _: peers.set_secrets(newest))
 
     def _candidate_addresses(self, info: MemberInfo) -> Addresses:
-        """Return the addresses to try for a member, freshest first: from mDNS, from DNS, then from the log."""
+        """Return the addresses to try for a member, freshest first: announced, from DNS, then from the log."""
         named = self.names.addresses_of(info.parsed_names())
         newest_first = (*self.lan_addresses(info.member), *named, *info.parsed_addresses())
-        return tuple(dict.fromkeys(newest_first))[:ADDRESSES_MAX]
+        return self._with_announced(info.member, newest_first)
 
     def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
         """Return the DNS names of each disconnected member."""
@@ -342,7 +373,14 @@ class PeerDirectory:
 
         Peers silently ignore a member that has outdated secrets, so the lack of responses is the only symptom.
         """
-        if self.members and all(self._engine.last_heard(member) is None for member in self.members):
+        if not self.members or any(self._engine.last_heard(member) is not None for member in self.members):
+            return
+        if self._startup.is_group:  # a group replaces outdated secrets by itself
+            log.info(
+                "no other member has responded since startup; check that the other machines are running, that "
+                "the cluster file lists their current addresses, and that no firewall blocks UDP"
+            )
+        else:
             log.info(
                 "no other member has responded since startup; if more than %d members left while this "
                 "member was offline, its keys are outdated and you must open this storage with a new "
@@ -355,7 +393,9 @@ class PeerDirectory:
             # Forget the members that came from the peers' lists. They were needed only to find the leader, and
             # this member will learn the full membership from the leader's log.
             self._introduced.clear()
-        return dict(self._introduced)
+            self._announced_unknown.clear()
+        announced = {member: info for member, info in self._announced.items() if member in self._announced_unknown}
+        return announced | self._introduced
 
     def ticket(self, invite: OpenInvite, me: MemberInfo) -> Ticket:
         """Build the ticket for an invite.

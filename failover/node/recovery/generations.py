@@ -124,8 +124,15 @@ class Generations:
     """Handles forced recovery after quorum loss, and rejoining after the cluster's history has forked."""
 
     def __init__(
-        self, context: NodeContext, requests: RequestClient, directory: PeerDirectory, divergence: DivergenceCheck
+        self,
+        context: NodeContext,
+        requests: RequestClient,
+        directory: PeerDirectory,
+        divergence: DivergenceCheck,
+        *,
+        is_group: bool = False,
     ) -> None:
+        self._is_group = is_group
         self._context = context
         self._loop, self._engine = context.loop, context.loop.engine
         self._replica = context.replica
@@ -195,9 +202,12 @@ class Generations:
         if loss.entries and not accept_loss:
             raise LossNotAccepted(f"{loss}; pass accept_loss=True to continue anyway")
         generation = self._begun = Generation(self._context.surroundings.entropy(GENERATION_SIZE))
-        core.begin_generation(
-            RECORDS.encode(NewGeneration(generation, self._context.me, self._own_ancestor())), now
-        )
+        # A service uses the term alone as its fencing token, and the missing members may have reached terms that
+        # this member never saw. A group's terms start at the Unix time of its creation and grow more slowly than
+        # the clock, so the current time is higher than all of them.
+        term_min = int(self._context.surroundings.unix_time()) if self._is_group else 0
+        record = NewGeneration(generation, self._context.me, self._own_ancestor())
+        core.begin_generation(RECORDS.encode(record), now, term_min)
         self._engine.discard_messages()
         self._engine.with_peers(lambda peers, _: peers.set_generation(generation))
         return loss

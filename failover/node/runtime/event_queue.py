@@ -46,9 +46,10 @@ class EventQueue:
         self._dropped = 0
         self._has_ended = False
 
-    def put(self, event: Event) -> None:
+    def put(self, event: Event, *, is_logged: bool = True) -> None:
         """Queue an event, then call the callbacks that wake the reader. Events after `Stopped` are discarded."""
-        event_log.log_event(event)
+        if is_logged:
+            event_log.log_event(event)
         with self._lock:
             if self._has_ended:
                 return

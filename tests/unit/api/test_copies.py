@@ -93,7 +93,7 @@ async def test_running_members_stop_a_backup_and_it_is_marked_as_a_copy(three, h
     heard_of.clear()
     error = await three.find_out()
     await trio.sleep(1)
-    assert "move the file elsewhere and join again with a ticket" in str(error) and "\n" not in str(error)
+    assert "move the file elsewhere and join again as a new member" in str(error) and "\n" not in str(error)
     third = three.backup.identity().member
     assert heard_of and not [pair for pair in heard_of if third in pair]
     assert three.backup.get_note(NOTE_COPIED) is not None

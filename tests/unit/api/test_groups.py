@@ -14,6 +14,7 @@ from world import AirTransport, World, host_of, in_virtual_time, until, voters
 import failover
 from failover.net.addresses import Address
 from failover.node import group_members
+from failover.node.bootstrap.group import FIRST_BYTES
 from failover.storage.memory import MemoryStorage
 from tests.tiers import by_tier
 
@@ -31,7 +32,7 @@ class GroupAir(AirTransport):
         self.bootstrap_datagrams = deque()
 
     def receive_nowait(self):
-        while (received := super().receive_nowait()) is not None and received[0][:1] == b"G":
+        while (received := super().receive_nowait()) is not None and received[0][:1] in FIRST_BYTES:
             self.bootstrap_datagrams.append(received)
         return received
 
@@ -51,10 +52,11 @@ class Machines:
         self.running = {}
 
     async def start(self, number, **options):
-        options = {"group": self.group, "name": f"machine {number}"} | options
-        self.running[number] = await self.world.open(
-            storage=self.storages[number], at=PLACES[number], settings=failover.Settings.steady(), **options
-        )
+        options = {"group": self.group, "name": f"machine {number}", "at": PLACES[number]} | options
+        with trio.fail_after(120):  # a computer waits forever for a cluster that never admits it
+            self.running[number] = await self.world.open(
+                storage=self.storages[number], settings=failover.Settings.steady(), **options
+            )
 
     async def keep(self, number):
         """Keep a member running, and replace its storage after `FoundedElsewhere`, as `failover run` does."""
@@ -173,9 +175,9 @@ async def test_an_unused_ticket_delays_the_removal_of_a_replaced_machine_only_un
     await old.close()
 
     async def crash(*_):
-        raise failover.Unreachable("the replacement crashed after it received its ticket")
+        raise failover.StorageFailed("the replacement crashed after it received its ticket")
 
-    with monkeypatch.context() as patch, pytest.raises(failover.Unreachable, match="crashed"):
+    with monkeypatch.context() as patch, pytest.raises(failover.StorageFailed, match="crashed"):
         patch.setattr("failover.member.open_identity", crash)
         machines.storages[number] = Disk()
         await machines.start(number)
@@ -220,10 +222,20 @@ async def test_computers_with_empty_disks_create_no_cluster_beside_one_without_a
     assert machines.storages[1].identity() is None and machines.storages[2].identity() is None
 
 
-@pytest.mark.parametrize("other", [{"secret": b"x" * 16}, {"addresses": ("10.1.0.1:7700", "10.1.0.9:7700")}])
-async def test_a_computer_with_a_different_cluster_file_is_excluded_with_a_log_line(world, caplog, other):
+async def test_computers_with_different_address_lists_create_no_cluster_together(world, caplog):
     machines = Machines(world, 3)
-    stranger = failover.Group(**{"addresses": machines.group.addresses, "secret": SECRET} | other)
+    edited = failover.Group(addresses=machines.group.addresses[:2], secret=SECRET)
+    with trio.move_on_after(30):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(machines.start, 0)
+            await machines.start(1, group=edited)
+    assert machines.clusters() == set()
+    assert sum("is configured with a different group" in line for line in caplog.messages) == 2
+
+
+async def test_a_computer_with_a_different_secret_is_excluded_with_a_log_line(world, caplog):
+    machines = Machines(world, 3)
+    stranger = failover.Group(addresses=machines.group.addresses, secret=b"x" * 16)
     with trio.move_on_after(30):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(machines.start, 0)

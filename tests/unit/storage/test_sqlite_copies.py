@@ -64,7 +64,7 @@ def refused(path: Path) -> str:
 def test_a_copy_of_a_closed_file_is_rejected_with_a_remedy(original):
     copy = original.with_name("copy.db")
     shutil.copy2(original, copy)
-    assert "join again with a ticket and a new storage file" in refused(copy)
+    assert "join again as a new member, with a new storage file" in refused(copy)
     open_here(original).close()
 
 

@@ -70,7 +70,7 @@ def test_a_log_that_does_not_start_at_its_recorded_index_is_rejected(path, sampl
 @pytest.mark.parametrize("content", [b"", b"x", b"My shopping list\n" * 300, b"SQLite format 3\0" + b"\0" * 84])
 def test_a_file_that_is_not_a_database_is_rejected(path, content):
     path.write_bytes(content)
-    assert "move it elsewhere and join again with a ticket (the file was not modified)" in str(refused(path))
+    assert "move it elsewhere and join again as a new member (the file was not modified)" in str(refused(path))
 
 
 def test_a_directory_is_refused(path):
