@@ -114,6 +114,7 @@ if _typing.TYPE_CHECKING:
     from failover.member_thread import MemberThread, start_member
     from failover.net.lan.short_code_list import ListedGame
     from failover.node.bootstrap.group import Group
+    from failover.node.recovery.backups import restore_backup
     from failover.node.status import MemberStatus, Status
     from failover.storage.sqlite import SqliteStorage
     from failover.witness import Witness, open_witness
@@ -131,6 +132,8 @@ else:
             import failover.net.lan.short_code_list as module  # noqa: PLC0415
         elif name == "Group":
             import failover.node.bootstrap.group as module  # noqa: PLC0415
+        elif name == "restore_backup":
+            import failover.node.recovery.backups as module  # noqa: PLC0415
         elif name in ("MemberStatus", "Status"):
             import failover.node.status as module  # noqa: PLC0415
         elif name in ("Witness", "open_witness"):
@@ -238,6 +241,7 @@ __all__ = [
     "listed_games",
     "open_member",
     "open_witness",
+    "restore_backup",
     "start_member",
     "ticket_by_code",
 ]

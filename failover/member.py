@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, nullcontext
 from typing import TYPE_CHECKING, Generic, Literal, cast
 
@@ -242,6 +242,21 @@ class Member(Generic[View]):
         """
         self._parts.lifecycle.check_open()
         await self._parts.reads.barrier()
+
+    async def backup(self) -> Iterator[bytes]:
+        """Capture the application's state, and return the contents of a backup file as an iterator of chunks.
+
+        The backup includes every command that was committed before this call, and no command that is applied after
+        the call returns. If there is no host, this waits until there is one. `restore_backup` creates a new
+        cluster from the file.
+
+        The iterator serializes the state as it advances. Call `await trio.sleep(0)` between chunks, so that the
+        member can send its heartbeats. A chunk may be empty.
+        """
+        from failover.node.recovery.backups import take_backup  # noqa: PLC0415  # deferred for a faster startup
+
+        await self.read_barrier()
+        return take_backup(self._parts.replica, self._parts.engine.view.term)
 
     async def invite(self, *, uses: int = 1, expires_s: float = 86_400.0) -> str:
         """Open an invite and return its ticket, a string that other players use to join.

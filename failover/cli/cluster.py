@@ -184,7 +184,7 @@ def _run(options: dict[str, Any], make_runner: Callable[[Mapping[str, str]], Com
     try:
         cluster = read_cluster_file(options["file"])
         port = options["port"] or cluster.group.port()
-        folder = None if options["ephemeral"] else options["folder"] or _data_folder(cluster.name)
+        folder = None if options["ephemeral"] else options["folder"] or default_folder(cluster.name)
         local = LocalConfig(name=options["name"], port=port, folder=folder, http=_http(options["http"], port))
         trio.run(partial(run_machine, cluster, local, make_runner))
     except failover.FailoverError as error:
@@ -205,7 +205,8 @@ def read_cluster_file(file: Path) -> ClusterFile:
     return ClusterFile.parse(raw, os.environ)
 
 
-def _data_folder(name: str) -> Path:
+def default_folder(name: str) -> Path:
+    """Return the folder in which a machine stores the state of the named cluster, unless --folder is given."""
     try:
         base = data_folder()
     except RuntimeError:  # HOME is not set and the user has no passwd entry

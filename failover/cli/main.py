@@ -20,7 +20,7 @@ COMMANDS_BY_MODULE = {
     "status": ("status",),
     "control": ("hand-over",),
     "cluster_client": ("get", "put", "watch", "monitor"),
-    "recovery": ("remove",),
+    "recovery": ("backup", "restore", "recover", "remove"),
     "sidecar": ("sidecar",),
     "witness": ("witness",),
     "relay": ("relay",),

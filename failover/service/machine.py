@@ -80,6 +80,8 @@ async def run_machine(
                 except failover.FoundedElsewhere as error:
                     log.warning("%s", error)
                     _delete_storage(local)
+                except failover.Superseded:
+                    log.warning("another machine has recovered the cluster; rejoining it")
                 except (failover.Unreachable, failover.NotAdmitted) as error:
                     log.warning("%s; retrying", error)
                 await trio.sleep(RETRY_DELAY_S)

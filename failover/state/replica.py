@@ -180,11 +180,15 @@ class Replica:
             dump_cluster_info(self.cluster_info),
             self.idempotency_table.dump(),
         ]
+        return framed(tables, b"", self.machine_snapshot())
+
+    def machine_snapshot(self) -> Iterator[bytes]:
+        """Like `snapshot`, but return only the state machine's data."""
         with wrap_machine_errors("snapshot", self.applied_index):
             chunks = checked_chunks(iter(self.machine.snapshot()), self.applied_index)
         # A generator runs no code until it is first advanced. Fetch the first chunk here, so that the state
         # machine captures its state before any more entries are applied.
-        return framed(tables, next(chunks, b""), chunks)
+        return chained(next(chunks, b""), chunks)
 
     def restore(self, index: LogIndex, chunks: Iterable[bytes]) -> None:
         """Replace the whole replicated state with a snapshot taken at log index `index`.

@@ -12,7 +12,7 @@ from http import HTTPStatus
 import trio
 
 from failover.service.http.client_stream import ClientStream
-from failover.service.http.messages import EVENTS, HttpError, ProtocolSwitch, Request, Response, Stream
+from failover.service.http.messages import HttpError, ProtocolSwitch, Request, Response, Stream
 from failover.service.http.request_reader import RequestReader
 
 IDLE_TIMEOUT_S = 75.0
@@ -163,7 +163,9 @@ class Connection:
         The response has no length, so closing the connection marks its end.
         """
         async with aclosing(stream.chunks) as chunks:
-            await self._client.send(_head(200, EVENTS, int(trio.current_time())) + b"connection: close\r\n\r\n")
+            await self._client.send(
+                _head(200, stream.content_type, int(trio.current_time())) + b"connection: close\r\n\r\n"
+            )
             if without_body:
                 return
             self._set_timeout(EVENT_TIMEOUT_S)

@@ -40,6 +40,8 @@ class Stream:
 
     chunks: AsyncGenerator[bytes]
     """The chunks of the response body. Each chunk contains one or more complete server-sent events."""
+    content_type: str = EVENTS
+    """Another type marks a download, whose chunks are arbitrary bytes."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,7 +81,7 @@ class Router:
         if not isinstance(answer, Stream):
             return answer
         self._app.check_capacity()
-        return Stream(self._counted(answer))
+        return Stream(self._counted(answer), answer.content_type)
 
     async def _counted(self, stream: Stream) -> AsyncGenerator[bytes]:
         with self._app.counted(), suppress(failover.Closed):  # end the stream cleanly when the member stops

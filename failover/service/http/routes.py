@@ -8,6 +8,7 @@ from failover.service import idempotency_cache
 from failover.service.http import dictionary_handlers as kv
 from failover.service.http import member_handlers as member
 from failover.service.http import queue_handlers as queue
+from failover.service.http import recovery_handlers as recovery
 from failover.service.http.auth import Access
 from failover.service.http.messages import EVENTS, JSON
 from failover.service.http.metrics import metrics
@@ -122,6 +123,46 @@ _ADMINISTRATION_ROUTES = (
         Access.PROVEN,
         responses={202: SUCCESS},
         errors={409: "This member cannot be stopped over HTTP"},
+    ),
+)
+
+# --- backup and recovery ---
+
+_RECOVERY = json_body(
+    "What this member keeps and loses by continuing alone",
+    success=BOOLEAN,
+    name=STRING,
+    has_host=BOOLEAN,
+    last_log_index=INTEGER,
+    entries_lost=INTEGER,
+    left_behind=array_of(STRING),
+)
+
+_RECOVERY_ROUTES = (
+    Route(
+        "GET",
+        "/backup",
+        recovery.backup,
+        "Download a backup that includes every write acknowledged before the request",
+        Access.PROVEN,
+        responses={200: bytes_body("The backup, for `failover restore`")},
+    ),
+    Route(
+        "GET",
+        "/recover",
+        recovery.preview_recovery,
+        "Report what a recovery on this member would keep and lose",
+        responses={200: _RECOVERY},
+    ),
+    Route(
+        "POST",
+        "/recover",
+        recovery.recover,
+        "Make this member the only member and the host, after a majority of the machines is lost for good",
+        Access.PROVEN,
+        parameters=(Parameter("query", "accept_loss", "Continue even if committed writes are missing", BOOLEAN),),
+        responses={200: _RECOVERY},
+        errors={409: "A quorum may still be reachable, or committed writes would be lost"},
     ),
 )
 
@@ -352,4 +393,4 @@ _QUEUE_ROUTES = (
     ),
 )
 
-ROUTES = (*_MEMBER_ROUTES, *_DICTIONARY_ROUTES, *_QUEUE_ROUTES, *_ADMINISTRATION_ROUTES)
+ROUTES = (*_MEMBER_ROUTES, *_DICTIONARY_ROUTES, *_QUEUE_ROUTES, *_ADMINISTRATION_ROUTES, *_RECOVERY_ROUTES)
