@@ -11,7 +11,8 @@ from typing import Protocol
 import h11
 import trio
 from wsproto import ConnectionType, WSConnection
-from wsproto.events import AcceptConnection, CloseConnection, Message, Ping, TextMessage
+from wsproto.connection import ConnectionState
+from wsproto.events import AcceptConnection, CloseConnection, Event, Message, Ping, TextMessage
 from wsproto.utilities import ProtocolError
 
 from failover import MalformedBytes
@@ -19,6 +20,8 @@ from failover.service.http.messages import HttpError, Request
 
 LINE_SIZE_MAX = 256 * 1024
 RECEIVE_SIZE = 65_536
+CLOSE_TIMEOUT_S = 1.0
+"""Seconds to spend on answering a WebSocket Close frame, in case the game has stopped reading."""
 
 
 class Connection(Protocol):
@@ -96,11 +99,20 @@ class WebSocketConnection:
     def __init__(self, stream: trio.abc.Stream, socket: WSConnection) -> None:
         self._stream = stream
         self._ws = socket
+        self._sending = trio.StrictFIFOLock()
+        """Keeps the replies to control frames, which the receiving task sends, from colliding with messages."""
+        self._close: CloseConnection | None = None
+        """The game's Close frame, which is answered once the lines before it have been returned."""
         self._lines = _Lines()
 
     async def receive_untrusted(self) -> bytes | None:
         """Return the next nonempty line, or None if the game has disconnected. Also replies to WebSocket pings."""
         while not self._lines.complete:
+            if self._close is not None:
+                if self._ws.state is not ConnectionState.CLOSED:  # RFC 6455, section 5.5.1
+                    with trio.move_on_after(CLOSE_TIMEOUT_S):
+                        await self._send(self._close.response())
+                return None
             data = await self._stream.receive_some(RECEIVE_SIZE)
             try:
                 self._ws.receive_data(bytes(data) or None)
@@ -115,11 +127,17 @@ class WebSocketConnection:
                     case Message():
                         raise MalformedBytes("WebSocket messages must be text, not binary")
                     case Ping():
-                        await self._stream.send_all(self._ws.send(event.response()))
+                        await self._send(event.response())
                     case CloseConnection():
-                        return None
+                        self._close = event
         return self._lines.complete.popleft()
 
     async def send(self, lines: list[bytes]) -> None:
         """Send the given lines as one WebSocket text message."""
-        await self._stream.send_all(self._ws.send(TextMessage(data=b"\n".join(lines).decode())))
+        await self._send(TextMessage(data=b"\n".join(lines).decode()))
+
+    async def _send(self, event: Event) -> None:
+        async with self._sending:
+            # Once either side has begun to close, the protocol allows nothing but the Close frame.
+            if self._ws.state is ConnectionState.OPEN or isinstance(event, CloseConnection):
+                await self._stream.send_all(self._ws.send(event))

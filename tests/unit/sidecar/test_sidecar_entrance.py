@@ -8,11 +8,12 @@ import json
 
 import pytest
 import trio
-from trio.testing import memory_stream_pair
+from trio.testing import lockstep_stream_pair, memory_stream_pair, wait_all_tasks_blocked
 from world import in_virtual_time
 from wsproto import ConnectionType, WSConnection
 from wsproto.events import AcceptConnection, BytesMessage, CloseConnection, Ping, Pong, Request, TextMessage
 
+from failover.sidecar.connections import WebSocketConnection
 from failover.sidecar.listener import HELLO_TIMEOUT_S, Listener
 
 TOKEN = "0123456789abcdef"
@@ -116,3 +117,37 @@ async def test_an_http_request_that_is_not_a_valid_websocket_upgrade_gets_426(nu
     nursery.start_soon(Listener(TOKEN, None, None).serve, its)
     await mine.send_all(f"{request_lines}\r\n\r\n".encode())
     assert (await mine.receive_some()).startswith(b"HTTP/1.1 426 ")
+
+
+async def open_websocket(stream_pair):
+    """Return a client and the sidecar's end of a WebSocket connection."""
+    mine, its = stream_pair
+    client, server = Socket(mine), WSConnection(ConnectionType.SERVER)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(client.begin)
+        server.receive_data(await its.receive_some())
+        list(server.events())
+        await its.send_all(server.send(AcceptConnection()))
+    return client, WebSocketConnection(its, server)
+
+
+async def test_a_websocket_close_is_answered_after_the_messages_before_it():
+    client, connection = await open_websocket(memory_stream_pair())
+    await client.send(TextMessage("last words"))
+    await client.send(CloseConnection(1000))
+    assert await connection.receive_untrusted() == b"last words"
+    await connection.send([b"too late"])
+    assert await connection.receive_untrusted() is None
+    with trio.fail_after(5):
+        assert await client.next() == CloseConnection(1000, "")
+
+
+async def test_a_ping_during_a_blocked_send_is_answered_afterwards(nursery):
+    client, connection = await open_websocket(lockstep_stream_pair())
+    nursery.start_soon(connection.send, [b"1"])
+    nursery.start_soon(connection.receive_untrusted)
+    await wait_all_tasks_blocked()
+    await client.send(Ping(b"p"))
+    await wait_all_tasks_blocked()
+    assert await client.hear() == 1
+    assert await client.next() == Pong(b"p")
