@@ -202,7 +202,7 @@ def read_cluster_file(file: Path) -> ClusterFile:
         ) from None
     if len(raw) > SIZE_MAX:
         raise click.ClickException(f"{file} is not a cluster file: it is larger than 64 KB")
-    return ClusterFile.parse(raw, os.environ)
+    return ClusterFile.parse(raw, os.environ, file.parent)
 
 
 def default_folder(name: str) -> Path:

@@ -19,7 +19,7 @@ COMMANDS_BY_MODULE = {
     "cluster": ("init", "run", "member"),
     "status": ("status",),
     "control": ("hand-over",),
-    "cluster_client": ("get", "put", "watch", "monitor"),
+    "cluster_client": ("get", "put", "watch", "monitor", "read-token"),
     "recovery": ("backup", "restore", "recover", "remove"),
     "sidecar": ("sidecar",),
     "witness": ("witness",),

@@ -3,6 +3,7 @@
 Layout:
 
 - `cluster_file` parses the configuration that all computers share.
+- `tls` loads the certificates that the cluster file names.
 - `machine` runs one computer's member and HTTP server.
 - `command_runner` runs the user's command while this computer's member is the host.
 - `command_supervisor` stops the command before another member can become the host. It runs as a separate process,

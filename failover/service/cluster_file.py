@@ -9,17 +9,20 @@ import base64
 import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Any
 
 import tomli_w
 
 import failover
 from failover.node.runtime.portability import decode_text
+from failover.service.http.auth import check_token
+from failover.service.tls import TlsFiles
 
 SIZE_MAX = 64 * 1024
 SECRET_SIZE = 32
 ENV_PREFIX = "FAILOVER_"
-_KNOWN_KEYS = {"name", "members", "size", "secret", "token", "settings"}
+_KNOWN_KEYS = {"name", "members", "size", "secret", "token", "settings", "tls"}
 
 
 def service_settings() -> failover.Settings:
@@ -44,12 +47,30 @@ class ClusterFile:
     token: str = field(repr=False)
     """The bearer token that authorizes HTTP requests."""
     settings: failover.Settings
+    tls: TlsFiles | None = None
+    """The files that secure the HTTP API, or None for plain HTTP."""
+
+    def __post_init__(self) -> None:
+        """Raise BadSettings for values that are well-formed but cannot work."""
+        addresses = self.group.addresses
+        if repeated := [each for each in addresses if addresses.count(each) > 1]:
+            raise failover.BadSettings(f"members lists {repeated[0]} more than once; list each address once")
+        if self.group.size == 1 and len(addresses) > 1:
+            raise failover.BadSettings(
+                f"a size of 1 would let each of the {len(addresses)} members form a cluster of its own; "
+                "leave the size out"
+            )
+        try:
+            check_token(self.token)
+        except failover.UsageError as error:
+            raise failover.BadSettings(str(error)) from None
 
     @classmethod
-    def parse(cls, raw: bytes, environment: Mapping[str, str]) -> ClusterFile:
+    def parse(cls, raw: bytes, environment: Mapping[str, str], folder: Path = Path()) -> ClusterFile:
         """Parse a cluster file, in any encoding that `decode_text` accepts.
 
-        Environment variables such as `FAILOVER_HEARTBEAT_S=0.5` override the settings in the file.
+        Environment variables such as `FAILOVER_HEARTBEAT_S=0.5` override the settings in the file. Relative paths
+        in the file are resolved against `folder`.
 
         Raises:
             BadSettings: The file or an environment variable is invalid.
@@ -61,7 +82,8 @@ class ClusterFile:
             raise failover.BadSettings(f"invalid cluster file: {error}") from None
         if unknown := sorted(values.keys() - _KNOWN_KEYS):
             raise failover.BadSettings(
-                f"unknown keys in the cluster file: {', '.join(unknown)}; valid keys are {', '.join(_KNOWN_KEYS)}"
+                f"unknown keys in the cluster file: {', '.join(unknown)}; "
+                f"valid keys are {', '.join(sorted(_KNOWN_KEYS))}"
             )
         name, members, secret, token = (values.get(each) for each in ("name", "members", "secret", "token"))
         size, settings = values.get("size", 0), values.get("settings", {})
@@ -79,7 +101,8 @@ class ClusterFile:
             raise
         except failover.UsageError as error:
             raise failover.BadSettings(str(error)) from None
-        return cls(name, group, token, _settings(settings, environment))
+        tls = TlsFiles.parse(values["tls"], folder) if "tls" in values else None
+        return cls(name, group, token, _settings(settings, environment), tls)
 
     def text(self) -> str:
         """Return the contents of the cluster file as TOML."""
@@ -90,12 +113,13 @@ class ClusterFile:
             else ""
         )
         secret = base64.b32encode(self.group.secret).decode().rstrip("=").lower()
+        tls = "" if self.tls is None else "\n" + tomli_w.dumps({"tls": self.tls.table()})
         return (
             "# Copy this file unchanged to every machine. Keep it secret: it grants full access to the cluster.\n"
             f"{name_and_members}{size}"
             f'secret = "{secret}"\n'
             f'token = "{self.token}"   # bearer token for the HTTP API\n'
-            "\n[settings]\n# request_timeout_s = 10.0\n"
+            f"{tls}\n[settings]\n# request_timeout_s = 10.0\n"
         )
 
 

@@ -66,12 +66,13 @@ async def run_machine(
     runner = make_runner(_command_environment(cluster, local)) if make_runner is not None else None
     ending = trio.Event()
     bind, port = local.http
+    tls = cluster.tls.server_context() if cluster.tls else None
     with open_log() as logs:
         gate = Gate(Auth(bind, cluster.token), logs)
         async with open_unwrapping_nursery() as nursery:
             nursery.start_soon(_handle_signals, ending)
             nursery.start_soon(_shut_down, ending, runner, nursery.cancel_scope)
-            url = await nursery.start(serve_requests, gate.respond, bind, port)
+            url = await nursery.start(serve_requests, gate.respond, bind, port, tls)
             log.info("serving HTTP at %s%s", url, " and on all other interfaces" if bind in _WILDCARDS else "")
             while True:
                 try:
@@ -156,7 +157,7 @@ def _command_environment(cluster: ClusterFile, local: LocalConfig) -> dict[str, 
         command_supervisor.MARK: mark.hexdigest(),
         "FAILOVER_CLUSTER": cluster.name,
         "FAILOVER_MEMBER": local.name,
-        "FAILOVER_HTTP": f"http://{here}:{port}",
+        "FAILOVER_HTTP": f"{'https' if cluster.tls else 'http'}://{here}:{port}",
         "FAILOVER_TOKEN": cluster.token,
     }
 

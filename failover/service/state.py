@@ -62,7 +62,9 @@ class _Json:
     def encode(self, value: Any) -> bytes:
         """Encode `value` as JSON. Raises UsageError if it is not serializable."""
         try:
-            return json.dumps(value, allow_nan=False, separators=(",", ":")).encode()
+            text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+            # UTF-8 cannot encode an unpaired surrogate. Python's escape sequence for one is also valid JSON.
+            return text.encode("utf-8", "backslashreplace")
         except (TypeError, ValueError, RecursionError) as error:
             raise failover.UsageError(f"a queue item must be JSON-serializable: {error}") from None
 
@@ -87,6 +89,8 @@ class ServiceView:
     """The message queue."""
     topics: DictionaryView[str, bytes]
     """The queue topics that HTTP clients have created. Each key is a topic name, and all values are empty."""
+    dictionary_digest: bytes = b""
+    """A hash of the key-value store's contents and log index, which is the same on every member."""
 
 
 class _Part(Protocol):
@@ -161,7 +165,9 @@ class ServiceMachine:
 
     def view(self) -> ServiceView:
         """Return an immutable view of the current state, without copying the data."""
-        return ServiceView(self._dictionary.view(), self._queue.view(), self._topics.view())
+        return ServiceView(
+            self._dictionary.view(), self._queue.view(), self._topics.view(), self._dictionary.digest()
+        )
 
     def snapshot(self) -> Iterator[bytes]:
         """Serialize the dictionary, the queue, the topics and the idempotency cache as a sequence of chunks."""

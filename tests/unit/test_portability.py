@@ -87,16 +87,20 @@ def test_a_sidecar_reads_settings_in_any_encoding(tmp_path, mark, encoding):
 
 
 def test_watch_writes_utf8_whatever_the_code_page(tmp_path, monkeypatch):
-    change = {"key": "name", "value": "Łukasz"}
-    client = SimpleNamespace(events=lambda path: [("change", change)])
-    monkeypatch.setattr(cluster_client, "Client", lambda file, at: client)
+    change = {"key": "name", "value": "Łukasz", "etag": '"1"'}
+
+    def lines(path, headers):
+        yield from (b"data: %s\n" % json.dumps(change).encode(), b"\n")
+        raise click.Abort
+
+    monkeypatch.setattr(cluster_client, "Client", lambda file, at: SimpleNamespace(lines=lines))
     (tmp_path / "cluster.toml").touch()
     result = CliRunner(charset="cp1252").invoke(main, ["watch", str(tmp_path / "cluster.toml")])
     assert json.loads(result.stdout_bytes.splitlines()[0].decode("utf-8")) == change
 
 
 def test_text_output_replaces_characters_outside_the_code_page(monkeypatch):
-    monkeypatch.setattr(cluster_client, "status", click.command()(lambda: click.echo("Zoë Łukasz")))
+    monkeypatch.setattr("failover.cli.status.status", click.command()(lambda: click.echo("Zoë Łukasz")))
     assert CliRunner(charset="cp1252").invoke(main, ["status"]).output == "Zoë ?ukasz\n"
 
 

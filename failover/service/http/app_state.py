@@ -5,6 +5,7 @@ The helpers read and write the replicated state, enforce timeouts, and convert l
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -16,6 +17,7 @@ import failover
 from failover.machines import DictionaryView, Full, QueueView
 from failover.machines.changes import FULL, Listeners, read_reply, wait_for_index, wait_until
 from failover.machines.coding import Reader
+from failover.machines.tree import Tree
 from failover.service.http.messages import HttpError, Request
 from failover.service.http.shared_barrier import SharedBarrier
 from failover.service.http.shared_writes import SharedWrites
@@ -39,6 +41,8 @@ COALESCE_DELAY_S = 0.02
 The delay lets it handle a burst of changes in one pass.
 """
 RETRY_AFTER = ("retry-after", "1")
+STALE_HINT = "add ?stale to the URL"
+NO_HOST = f"no host is available; {STALE_HINT} to read this member's possibly outdated copy"
 
 
 @dataclass
@@ -57,6 +61,8 @@ class AppState:
     """Number of responses sent, by method and status code."""
     waiting: int = 0
     """Number of open event streams and long polls."""
+    resumable: dict[str, Tree[bytes]] = field(default_factory=dict)
+    """The contents of the key-value store at the last event ID of each recently ended watch, oldest first."""
 
     def __post_init__(self) -> None:
         """Create the helpers that batch the reads and the writes of all connections."""
@@ -102,16 +108,16 @@ class AppState:
         If the request has the `stale` query parameter, return this member's local view without contacting the
         host.
         """
-        if "stale" not in request.query:
-            with trio.CancelScope(deadline=trio.current_time() + CLUSTER_TIMEOUT_S) as scope:
-                await self.barrier.wait()
-            if scope.cancelled_caught:
-                raise HttpError(
-                    503,
-                    "no host is available; add ?stale to the URL to read this member's possibly outdated copy",
-                    RETRY_AFTER,
-                )
+        if not request.flag("stale"):
+            await self.catch_up()
         return self.view
+
+    async def catch_up(self, timeout_s: float = CLUSTER_TIMEOUT_S) -> None:
+        """Wait until `view` includes every write committed so far. Raises HttpError (503) on a timeout."""
+        with trio.CancelScope(deadline=trio.current_time() + timeout_s) as scope:
+            await self.barrier.wait()
+        if scope.cancelled_caught:
+            raise HttpError(503, NO_HOST, RETRY_AFTER)
 
     async def write(self, command: bytes, request: Request | None = None) -> tuple[int, int, Reader]:
         """Submit a command, and wait until this member has applied it.
@@ -121,7 +127,7 @@ class AppState:
         Returns the command's log index, the status code from the state machine's reply, and a `Reader` for the
         rest of that reply.
         """
-        key = request.headers.get(b"idempotency-key", b"") if request else b""
+        key = _idempotency_key(request) if request else b""
         if len(key) > KEY_SIZE_MAX:
             raise HttpError(400, f"Idempotency-Key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
         payload, kind = once(key, command) if key else command, command[0]
@@ -140,6 +146,14 @@ class AppState:
     def _part(self, kind: int) -> DictionaryView[str, bytes] | QueueView:
         view = self.view
         return view.dictionary if kind == DICTIONARY else view.topics if kind == TOPICS else view.queue
+
+
+def _idempotency_key(request: Request) -> bytes:
+    """Return the request's idempotency key, which may be bare or a quoted string (RFC 8941, section 3.3.3)."""
+    key = request.headers.get(b"idempotency-key", b"")
+    if len(key) > 2 and key[0] == key[-1] == ord('"'):
+        return re.sub(rb'\\(["\\])', rb"\1", key[1:-1])
+    return key
 
 
 def to_http_error(error: failover.FailoverError) -> HttpError:

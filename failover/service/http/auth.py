@@ -1,6 +1,7 @@
 """Access control for the HTTP API.
 
-A request must carry the bearer token, unless the server listens only on a loopback address.
+A request must carry the bearer token, unless the server listens only on a loopback address. A second
+token, derived from the first, allows only reads.
 
 Even on a loopback address, a request might not come from the user: any web page in the user's browser can send
 requests to 127.0.0.1. The server therefore checks two more things if a request has no token. The request must not
@@ -19,6 +20,8 @@ from failover.service.http.messages import HttpError, Request
 
 TOKEN_SIZE_MIN, TOKEN_SIZE_MAX = 16, 256
 CHALLENGE = ("www-authenticate", "Bearer")
+TOKEN_PARAMETER = "access_token"  # noqa: S105 - a name, not a secret
+"""The query parameter that carries the read-only token for an `EventSource`, which cannot send headers."""
 
 
 class Access(Enum):
@@ -40,6 +43,22 @@ def is_loopback(address: str) -> bool:
         return False
 
 
+def check_token(token: str) -> None:
+    """Raise UsageError if `token` cannot serve as a bearer token."""
+    if not TOKEN_SIZE_MIN <= len(token) <= TOKEN_SIZE_MAX or not token.isascii() or " " in token:
+        raise failover.UsageError(
+            f"the token must be {TOKEN_SIZE_MIN} to {TOKEN_SIZE_MAX} ASCII characters without spaces"
+        )
+
+
+def read_only_token(token: str) -> str:
+    """Return the read-only token that belongs to `token`.
+
+    It is derived with a one-way function, so it needs no configuration and does not reveal `token`.
+    """
+    return "ro-" + hmac.digest(token.encode(), b"failover read-only token", "sha256")[:16].hex()
+
+
 class Auth:
     """Rejects HTTP requests that lack the required authorization."""
 
@@ -50,19 +69,26 @@ class Auth:
         """
         self._is_local = is_loopback(bind)
         if token is not None:
-            if not TOKEN_SIZE_MIN <= len(token) <= TOKEN_SIZE_MAX or not token.isascii() or " " in token:
-                raise failover.UsageError(
-                    f"the token must be {TOKEN_SIZE_MIN} to {TOKEN_SIZE_MAX} ASCII characters without spaces"
-                )
+            check_token(token)
         elif not self._is_local:
             raise failover.UsageError(
                 f"serving HTTP on {bind} requires a token, because other machines can reach that address"
             )
-        self._token = token
+        self._token = None if token is None else token.encode()
+        self._read_token = b"" if token is None else read_only_token(token).encode()
 
-    def check(self, request: Request, access: Access) -> None:
-        """Raise HttpError if the request is not authorized for the given access level."""
-        if access is Access.ANYBODY or self._has_token(request):
+    def check(self, request: Request, access: Access, *, is_safe: bool = True) -> None:
+        """Raise HttpError if the request is not authorized. `is_safe` is false if it would change anything."""
+        if access is Access.ANYBODY:
+            return
+        given = self._given_token(request)
+        if given is not None and self._token is not None:
+            if hmac.compare_digest(given, self._token):
+                return
+            if not hmac.compare_digest(given, self._read_token):
+                raise HttpError(401, "invalid token", CHALLENGE)
+            if access is Access.PROVEN or not is_safe:
+                raise HttpError(403, "this token is read-only; use the token from the cluster file")
             return
         if access is Access.PROVEN and self._token is None:
             raise HttpError(
@@ -72,18 +98,17 @@ class Auth:
             raise HttpError(401, "missing token; send the header `Authorization: Bearer TOKEN`", CHALLENGE)
         _check_origin(request)
 
-    def _has_token(self, request: Request) -> bool:
-        """Return whether the request carries the server's token. The comparison takes constant time.
-
-        Raises HttpError if the request carries a wrong token, even if its route requires no token.
-        """
-        given = request.headers.get(b"authorization")
-        if given is None or self._token is None:
-            return False
-        scheme, _, token = given.partition(b" ")
-        if scheme.lower() != b"bearer" or not hmac.compare_digest(token, self._token.encode()):
-            raise HttpError(401, "invalid token", CHALLENGE)
-        return True
+    def _given_token(self, request: Request) -> bytes | None:
+        """Return the token that the request carries, or None."""
+        if (header := request.headers.get(b"authorization")) is not None:
+            scheme, _, token = header.partition(b" ")
+            return token if scheme.lower() == b"bearer" else b""
+        if (text := request.query.get(TOKEN_PARAMETER)) is None:
+            return None
+        # URLs end up in logs and browser histories, so the full token is never accepted in one.
+        if not hmac.compare_digest(text.encode(), self._read_token):
+            raise HttpError(401, f"`{TOKEN_PARAMETER}` must be the token from `failover read-token`", CHALLENGE)
+        return self._read_token
 
 
 def _check_origin(request: Request) -> None:
@@ -104,7 +129,8 @@ def _check_origin(request: Request) -> None:
         )
     origin = headers.get(b"origin")
     site = headers.get(b"sec-fetch-site", b"none")
-    if site not in (b"none", b"same-origin") or (origin is not None and origin.lower() != b"http://" + host):
+    is_foreign = origin is not None and origin.lower() not in (b"http://" + host, b"https://" + host)
+    if site not in (b"none", b"same-origin") or is_foreign:
         raise HttpError(403, "cross-site requests are not allowed")
 
 

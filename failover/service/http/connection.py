@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
@@ -12,7 +13,16 @@ from http import HTTPStatus
 import trio
 
 from failover.service.http.client_stream import ClientStream
-from failover.service.http.messages import HttpError, ProtocolSwitch, Request, Response, Stream
+from failover.service.http.messages import (
+    EVENTS,
+    JSON,
+    HttpError,
+    ProtocolSwitch,
+    Request,
+    Response,
+    Stream,
+    unavailable_event,
+)
 from failover.service.http.request_reader import RequestReader
 
 IDLE_TIMEOUT_S = 75.0
@@ -47,27 +57,26 @@ class Connection:
         self._client = ClientStream(stream, received)
         self._reader = RequestReader()
         self._takeover: ProtocolSwitch | None = None
+        self.idle_since = math.inf
+        """When the connection began to wait for a complete request, or infinity while it is handling one."""
         self._scope = trio.CancelScope()
         """The cancel scope that enforces all of this connection's timeouts.
 
         Each new timeout just changes this scope's deadline, which is cheaper than opening a new scope.
         """
 
+    def abort(self) -> None:
+        """Make `run` close the connection at once."""
+        self._scope.cancel()
+
     async def run(self) -> None:
         """Serve requests until the connection ends, then close it."""
-        await self._run(self._serve_all)
-
-    async def refuse(self, error: HttpError) -> None:
-        """Send an error response without waiting for a request, then close the connection."""
-        await self._run(lambda: self._end_with(error))
-
-    async def _run(self, serve: Callable[[], Awaitable[None]]) -> None:
         with self._scope, suppress(*_DISCONNECTED):
             async with self._stream:
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(self._client.read_ahead)
                     with suppress(*_DISCONNECTED):
-                        await serve()
+                        await self._serve_all()
                     nursery.cancel_scope.cancel()
                 # Switch protocols only after the background reader has stopped. Otherwise the reader could consume
                 # bytes that are meant for the new protocol.
@@ -103,6 +112,8 @@ class Connection:
         if isinstance(response, ProtocolSwitch):
             self._takeover = response
             return False
+        if response.status in (502, 503):
+            response = _retryable_by_event_source(request, response)
         data = _serialize(response, is_last=request.is_last, without_body=is_head)
         if response.if_undelivered is None:
             await self._client.send(data)
@@ -131,18 +142,28 @@ class Connection:
         """Return the next request, or None if the client sends no more."""
         reader = self._reader
         self._set_timeout(IDLE_TIMEOUT_S)
-        is_late = False
+        self.idle_since = trio.current_time()
+        deadline = math.inf
         while (request := reader.next()) is None:
-            if reader.has_begun and not is_late:
-                is_late = True
-                self._set_timeout(REQUEST_TIMEOUT_S)
             if reader.should_send_continue():
                 await self._client.send(b"HTTP/1.1 100 Continue\r\n\r\n")
-            data = await self._client.receive()
+            if reader.has_begun:
+                if deadline == math.inf:
+                    deadline = trio.current_time() + REQUEST_TIMEOUT_S
+                    self._set_timeout(REQUEST_TIMEOUT_S + LINGER_S)
+                data = await self._receive_before(deadline)
+            else:
+                data = await self._client.receive()
             if not data:
                 return None
             reader.feed_untrusted(data)
+        self.idle_since = math.inf
         return request
+
+    async def _receive_before(self, deadline: float) -> bytes:
+        with trio.move_on_at(deadline):
+            return await self._client.receive()
+        raise HttpError(408, f"the whole request must arrive within {REQUEST_TIMEOUT_S:g} s")
 
     async def _end_with(self, error: HttpError) -> None:
         """Send an error response, then discard the client's input for a short time before closing.
@@ -173,6 +194,17 @@ class Connection:
                 async for chunk in chunks:
                     await self._client.send(chunk)
                     self._set_timeout(EVENT_TIMEOUT_S)
+
+
+def _retryable_by_event_source(request: Request, error: Response) -> Response:
+    """Turn a temporary error into an event if the client is a browser's `EventSource`.
+
+    An `EventSource` reconnects when a stream ends, but gives up for good after any status other than 200.
+    """
+    is_event_source = request.method == "GET" and request.header(b"accept") == EVENTS
+    if not is_event_source or error.content_type != JSON or not request.path.endswith(("/kv", "/log")):
+        return error
+    return Response(200, unavailable_event(json.loads(error.body)["error"]), EVENTS)
 
 
 def _serialize(response: Response, *, is_last: bool, without_body: bool = False) -> bytes:

@@ -18,6 +18,7 @@ BYTES = "application/octet-stream"
 EVENTS = "text/event-stream"
 
 QUERY_FIELDS_MAX = 16
+_BOOLEANS = dict.fromkeys(("", "true", "1", "yes", "on"), True) | dict.fromkeys(("false", "0", "no", "off"), False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,10 +71,15 @@ def json_response(value: Any, status: int = 200, *headers: tuple[str, str]) -> R
     )
 
 
+def unavailable_event(message: str) -> bytes:
+    """Return the server-sent event that ends a stream when the client should reconnect a second later."""
+    return b"event: unavailable\nretry: 1000\ndata: %s\n\n" % json.dumps({"error": message}).encode()
+
+
 class Request:
     """A complete HTTP request that is within the size limits."""
 
-    __slots__ = ("body", "client", "headers", "is_last", "method", "path", "query_text")
+    __slots__ = ("_query", "body", "client", "headers", "is_last", "method", "path", "query_text")
 
     client: ClientStream
     """The client's stream, through which a handler can detect a disconnect. Set by `Connection`."""
@@ -86,12 +92,18 @@ class Request:
         """The request path without the query, still percent-encoded."""
         self.headers = headers
         self.body = body
+        self._query: dict[str, str] | None = None
         self.is_last = False
         """Whether the client wants the connection closed after the response."""
 
     @property
     def query(self) -> dict[str, str]:
         """The decoded query parameters. A parameter without a value maps to an empty string."""
+        if self._query is None:
+            self._query = self._parse_query()
+        return self._query
+
+    def _parse_query(self) -> dict[str, str]:
         if not self.query_text:
             return {}
         try:
@@ -105,7 +117,24 @@ class Request:
             raise HttpError(
                 400, f"the query must be percent-encoded UTF-8 with at most {QUERY_FIELDS_MAX} fields"
             ) from None
-        return dict(fields)
+        query = dict(fields)
+        if len(query) < len(set(fields)):
+            raise HttpError(400, "a query parameter must not be given twice with different values")
+        return query
+
+    def flag(self, name: str) -> bool:
+        """Return the boolean query parameter `name`, which is true if it is present without a value."""
+        text = self.query.get(name, "false")
+        if (value := _BOOLEANS.get(text.lower())) is None:
+            raise HttpError(400, f"query parameter `{name}` must be true or false, got {text[:40]!r}")
+        return value
+
+    def integer(self, name: str, default: int, minimum: int, maximum: int) -> int:
+        """Like `number`, but for a whole number."""
+        value = self.number(name, default, minimum, maximum)
+        if value != int(value):
+            raise HttpError(400, f"query parameter `{name}` must be a whole number, got {value:g}")
+        return int(value)
 
     def header(self, name: bytes) -> str:
         """Return the value of a header, or an empty string if it is absent."""

@@ -7,7 +7,8 @@ access, because each member still checks the token that the page sent.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import ssl
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
@@ -17,8 +18,8 @@ import failover
 from failover.service.http.auth import Access, Auth
 from failover.service.http.messages import HttpError, Request, Response, Stream, json_response
 from failover.service.http.pages import load_pages
-from failover.service.http.relay import relay
-from failover.service.http.server import ConnectionLimiter, listen, url_of
+from failover.service.http.relay import MemberAddress, relay
+from failover.service.http.server import serve_requests
 
 PORT = 7709
 
@@ -32,6 +33,8 @@ async def serve_monitor(
     port: int = PORT,
     token: str | None = None,
     start: Start | None = None,
+    tls: ssl.SSLContext | None = None,
+    tls_names: Mapping[str, str] | None = None,
     task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
     """Serve a status page that shows all members of a service. Runs until cancelled.
@@ -44,6 +47,9 @@ async def serve_monitor(
             the browser.
         start: Called when the user clicks a member's Start button. The argument is that member's index in
             `members`. If None, the page has no Start buttons.
+        tls: The client-side context for `https` URLs. By default, the operating system's certificates are trusted.
+        tls_names: For a URL in `members`, the name for which the certificate must be valid, if it is not the URL's
+            host.
         task_status: `url = await nursery.start(serve_monitor, members)` returns the page's URL once the server is
             listening.
 
@@ -52,25 +58,25 @@ async def serve_monitor(
         PortInUse: Another program is using the port.
         BadAddress: The server cannot listen on `bind`.
     """
-    site = _Monitor([_parse_member_url(member) for member in members], Auth(bind, token), start)
-    listeners = await listen(bind, port)
-    async with trio.open_nursery() as nursery:
-        await nursery.start(trio.serve_listeners, ConnectionLimiter(site.respond).serve, listeners)
-        task_status.started(url_of(bind, listeners[0]))
+    site = _Monitor([_parse_member_url(url, tls, tls_names or {}) for url in members], Auth(bind, token), start)
+    await serve_requests(site.respond, bind, port, task_status=task_status)
 
 
-def _parse_member_url(url: str) -> tuple[str, int]:
+def _parse_member_url(url: str, tls: ssl.SSLContext | None, tls_names: Mapping[str, str]) -> MemberAddress:
     try:
         parts = urlsplit(url)
         if parts.scheme == "http" and parts.hostname and parts.port:
-            return parts.hostname, parts.port
+            return MemberAddress(parts.hostname, parts.port)
+        if parts.scheme == "https" and parts.hostname and parts.port:
+            context = tls or ssl.create_default_context()
+            return MemberAddress(parts.hostname, parts.port, context, tls_names.get(url))
     except ValueError:
         pass
     raise failover.UsageError(f"a member's HTTP address must be a URL such as http://10.0.0.1:7701, got {url!r}")
 
 
 class _Monitor:
-    def __init__(self, members: list[tuple[str, int]], auth: Auth, start: Start | None) -> None:
+    def __init__(self, members: list[MemberAddress], auth: Auth, start: Start | None) -> None:
         if not members:
             raise failover.UsageError("the monitor needs the URL of at least one member")
         self._members = members

@@ -33,6 +33,7 @@ from failover.machines.queue_machine import (
     encode,
 )
 from failover.service.http.app_state import RETRY_AFTER, AppState
+from failover.service.http.json_fields import field_text
 from failover.service.http.messages import JSON, HttpError, Request, Response, from_path, json_response
 from failover.service.receipts import FINISH, GIVE_BACK, KEEP, pop, receive, settle
 from failover.service.state import JSON as ITEMS
@@ -40,6 +41,8 @@ from failover.service.state import QUEUE, TOPICS, ServiceView
 
 log = logging.getLogger("failover")
 
+RESERVED = "\0"
+"""Keys of the topic dictionary that start with this prefix hold the service's own flags, and are not topics."""
 WAIT_MAX_S = 60.0
 HOLD_S = 30.0
 POLL_INTERVAL_S = 1.0
@@ -60,12 +63,14 @@ async def make_topic(app: AppState, request: Request, path: str) -> Response:
 async def list_topics(app: AppState, request: Request, _: str) -> Response:
     """Handle `GET /topic`: list all topics."""
     view = await app.read(request)
-    return json_response({"success": True, "topics": sorted({*view.topics, *view.queue.topics})})
+    names = sorted(name for name in {*view.topics, *view.queue.topics} if not name.startswith(RESERVED))
+    return json_response({"success": True, "topics": names})
 
 
 async def count_messages(app: AppState, request: Request, path: str) -> Response:
     """Handle `GET /topic/{topic}`: return the number of waiting messages."""
-    view, topic = await app.read(request), from_path(path, "the topic")
+    topic = _topic(from_path(path, "the topic")).decode()
+    view = await app.read(request)
     if not _has_topic(view, topic):
         raise HttpError(404, "topic not found")
     return json_response({"success": True, "waiting": view.queue.waiting(topic)})
@@ -84,7 +89,8 @@ async def forget_topic(app: AppState, request: Request, path: str) -> Response:
 async def put_message(app: AppState, request: Request, _: str) -> Response:
     """Handle `PUT /message`: append a message to a topic."""
     topic, message = _fields(request, "topic", "message")
-    name, body = _topic(topic), ITEMS.encode(message)
+    ITEMS.encode(message)  # rejects NaN and numbers that would be read as infinity
+    name, body = _topic(topic), field_text(request.body, "message")
     if len(body) > BODY_SIZE_MAX:
         raise HttpError(413, f"the message must be at most {BODY_SIZE_MAX} bytes as JSON, got {len(body)}")
     if not _has_topic(app.view, topic) and not _has_topic(await app.read(request), topic):
@@ -257,4 +263,6 @@ def _topic(topic: Any) -> bytes:
         coded = b""
     if not 1 <= len(coded) <= TOPIC_SIZE_MAX:
         raise HttpError(400, f"topic must be a string of 1 to {TOPIC_SIZE_MAX} bytes")
+    if topic.startswith(RESERVED):
+        raise HttpError(400, "topic must not start with a null character")
     return coded

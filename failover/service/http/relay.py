@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import ssl
 from collections.abc import AsyncGenerator
 from contextlib import suppress
+from dataclasses import dataclass
 from http import HTTPStatus
 
 import h11
@@ -15,20 +17,42 @@ CONNECT_TIMEOUT_S = 2.0
 RESPONSE_TIMEOUT_S = 90.0
 """Seconds to wait for the member's response. Long-polling handlers wait for up to a minute."""
 RESPONSE_SIZE_MAX = 8 * 1024 * 1024
-REQUEST_HEADERS = (b"authorization", b"if-match", b"if-none-match", b"idempotency-key")
+REQUEST_HEADERS = (
+    b"authorization",
+    b"if-match",
+    b"if-none-match",
+    b"idempotency-key",
+    b"last-event-id",
+    b"content-range",
+)
 RESPONSE_HEADERS = ("content-length", "etag", "retry-after", "www-authenticate", "allow")
 
 
-async def relay(member: tuple[str, int], request: Request, path: str) -> Response | Stream:
+@dataclass(frozen=True, slots=True)
+class MemberAddress:
+    """Where and how to connect to a member's HTTP server."""
+
+    host: str
+    port: int
+    tls: ssl.SSLContext | None = None
+    tls_name: str | None = None
+    """The name for which the member's certificate must be valid, if that is not `host`."""
+
+
+async def relay(member: MemberAddress, request: Request, path: str) -> Response | Stream:
     """Forward `request` to `path` on a member's HTTP server, and return the response.
 
     Raises HttpError (502) if the member does not respond.
     """
     try:
         with trio.fail_after(CONNECT_TIMEOUT_S):
-            stream = await trio.open_tcp_stream(*member)
+            tcp = await trio.open_tcp_stream(member.host, member.port)
     except (OSError, trio.TooSlowError):
         raise HttpError(502, "cannot connect to the member's HTTP server") from None
+    stream: trio.abc.Stream = tcp
+    if member.tls is not None:
+        name = member.tls_name or member.host
+        stream = trio.SSLStream(tcp, member.tls, server_hostname=name, https_compatible=True)
     answer: Response | Stream | None = None
     try:
         with trio.fail_after(RESPONSE_TIMEOUT_S):
@@ -45,10 +69,13 @@ async def relay(member: tuple[str, int], request: Request, path: str) -> Respons
                 if await request.client.is_gone():
                     raise HttpError(502, "the client disconnected before the member responded")
                 with suppress(trio.BrokenResourceError):  # the member may have closed the connection already
-                    await stream.send_eof()
+                    await tcp.send_eof()
                 answer = await upstream.response()
         return answer
-    except (trio.BrokenResourceError, trio.TooSlowError, h11.ProtocolError, ValueError):
+    except (trio.BrokenResourceError, trio.TooSlowError, h11.ProtocolError, ValueError) as error:
+        if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+            reason = error.__cause__.verify_message
+            raise HttpError(502, f"the member's certificate was rejected: {reason}") from None
         raise HttpError(502, "no valid response from the member's HTTP server") from None
     finally:
         if not isinstance(answer, Stream):
@@ -64,11 +91,11 @@ class _Upstream:
         self._head: h11.Response | None = None
         self._body = bytearray()
 
-    async def send(self, member: tuple[str, int], request: Request, path: str) -> None:
+    async def send(self, member: MemberAddress, request: Request, path: str) -> None:
         """Send the request to the member, forwarding only the headers that the member's API uses."""
-        host = f"[{member[0]}]" if ":" in member[0] else member[0]
+        host = f"[{member.host}]" if ":" in member.host else member.host
         headers = [
-            (b"host", f"{host}:{member[1]}".encode()),
+            (b"host", f"{host}:{member.port}".encode()),
             (b"content-length", b"%d" % len(request.body)),
             (b"connection", b"close"),
             *((name, request.headers[name]) for name in REQUEST_HEADERS if name in request.headers),

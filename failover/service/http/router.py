@@ -9,7 +9,7 @@ from contextlib import aclosing, suppress
 
 import failover
 from failover.service.http.app_state import AppState, to_http_error
-from failover.service.http.auth import Auth
+from failover.service.http.auth import TOKEN_PARAMETER, Access, Auth
 from failover.service.http.messages import HttpError, Request, Response, Stream
 from failover.service.http.pages import load_pages
 from failover.service.http.route import Route
@@ -42,10 +42,22 @@ class _RouteTable:
                 continue
             if route.method == method or (method == "HEAD" and route.is_safe):
                 return route, path[len(before) : len(path) - len(behind)]
-            allowed.append(route.method)
+            allowed += [route.method, "HEAD"] if route.is_safe else [route.method]
         if allowed:
             raise HttpError(405, f"method {method} is not allowed for this path", ("allow", ", ".join(allowed)))
         raise HttpError(404, "not found; see /docs for the list of endpoints")
+
+
+def _check_query_names(request: Request, route: Route) -> None:
+    """Reject unknown query parameters, so that a misspelled one does not silently change a request's meaning.
+
+    `stale` is harmless on any route, and names that start with an underscore are left for cache busting.
+    """
+    known = [parameter.name for parameter in route.parameters if parameter.where == "query"]
+    for name in request.query:
+        if name not in known and name not in ("stale", TOKEN_PARAMETER) and not name.startswith("_"):
+            accepted = ", ".join(known) or "none"
+            raise HttpError(400, f"unknown query parameter {name[:40]!r}; this endpoint accepts {accepted}")
 
 
 class Router:
@@ -76,7 +88,9 @@ class Router:
         if request.method in ("GET", "HEAD") and (page := self._pages.get(request.path)):
             return page
         route, part = self._table.find(request.method, request.path)
-        self._auth.check(request, route.access)
+        self._auth.check(request, route.access, is_safe=route.is_safe)
+        if request.query_text and route.access is not Access.ANYBODY:  # a probe must not fail for this reason
+            _check_query_names(request, route)
         answer = await route.handler(self._app, request, part)
         if not isinstance(answer, Stream):
             return answer

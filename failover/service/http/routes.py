@@ -180,7 +180,7 @@ _IDEMPOTENCY_KEY = Parameter(
     "A unique key; a write that is retried with the same key is applied only once",
     {**STRING, "maxLength": idempotency_cache.KEY_SIZE_MAX},
 )
-_KEY_REUSED = {422: "The Idempotency-Key was already used for a different write"}
+_KEY_REUSED = {422: "The Idempotency-Key was already used for a different write, or does not suit the condition"}
 _FULL = {507: "The size limit of the replicated state has been reached"}
 _KEY = Parameter(
     "path",
@@ -195,6 +195,7 @@ _CONDITIONS = (
         "header",
         "If-None-Match",
         "Proceed only if the value has none of these ETags, or with `*`, if it does not exist",
+        {**STRING, "pattern": r'^(\*|(W/)?"[!#-~]*"(, ?(W/)?"[!#-~]*")*)$'},
     ),
 )
 _UNMET = {412: "The If-Match or If-None-Match condition is false"}
@@ -231,6 +232,7 @@ _DICTIONARY_ROUTES = (
                 {**STRING, "enum": ["", "true", "false", "changes"]},
             ),
             _STALE,
+            Parameter("header", "Last-Event-ID", "Resume a watch from the last event ID that it sent"),
         ),
         responses={
             200: Body(

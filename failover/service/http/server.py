@@ -3,27 +3,23 @@
 from __future__ import annotations
 
 import errno
-import logging
+import ssl
 from collections.abc import Callable
 
 import trio
 
 import failover
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
-from failover.service.http.app_state import RETRY_AFTER, AppState
+from failover.service.http.app_state import AppState
 from failover.service.http.auth import Auth
-from failover.service.http.connection import Connection, Respond
-from failover.service.http.messages import HttpError
+from failover.service.http.connection import Respond
+from failover.service.http.connection_limiter import ConnectionLimiter
 from failover.service.http.queue_handlers import requeue_expired
 from failover.service.http.router import Router
 from failover.service.log_stream import open_log
 from failover.service.state import ServiceView
 
-log = logging.getLogger("failover")
-
 PORT = 7701
-CONNECTIONS_MAX = 512
-"""Maximum number of concurrent HTTP connections."""
 
 
 async def serve_http(
@@ -33,6 +29,7 @@ async def serve_http(
     port: int = PORT,
     token: str | None = None,
     stop: Callable[[], None] | None = None,
+    tls: ssl.SSLContext | None = None,
     task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
     """Serve a member's HTTP API and status page until cancelled.
@@ -48,6 +45,7 @@ async def serve_http(
             transfer the host role, remove a member or stop a member. If `bind` is not a loopback address, every
             endpoint requires the token, except for the health probes and the static pages.
         stop: Called when a client requests `POST /stop`. If None, that endpoint is disabled.
+        tls: A server-side context with a certificate. If given, the server accepts only HTTPS.
         task_status: `url = await nursery.start(serve_http, member)` returns the server's URL once it is listening.
 
     Raises:
@@ -62,41 +60,30 @@ async def serve_http(
         app = AppState(member, logs, stop)
         async with open_unwrapping_nursery() as nursery:
             nursery.start_soon(requeue_expired, app)
-            task_status.started(await nursery.start(serve_requests, Router(app, auth).respond, bind, port))
+            task_status.started(await nursery.start(serve_requests, Router(app, auth).respond, bind, port, tls))
 
 
 async def serve_requests(
-    respond: Respond, bind: str, port: int, *, task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED
+    respond: Respond,
+    bind: str,
+    port: int,
+    tls: ssl.SSLContext | None = None,
+    *,
+    task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED,
 ) -> None:
     """Listen on `bind` and `port`, and pass each request to `respond`. Reports the URL through `task_status`."""
     listeners = await listen(bind, port)
+    limiter = ConnectionLimiter(respond)
+
+    async def serve(stream: trio.SocketStream) -> None:
+        # The handshake happens on the first read, so the connection's timeouts and limits cover it.
+        await limiter.serve(
+            stream if tls is None else trio.SSLStream(stream, tls, server_side=True, https_compatible=True)
+        )
+
     async with trio.open_nursery() as nursery:
-        await nursery.start(trio.serve_listeners, ConnectionLimiter(respond).serve, listeners)
-        task_status.started(url_of(bind, listeners[0]))
-
-
-class ConnectionLimiter:
-    """Serves a limited number of concurrent HTTP connections, and immediately rejects the rest with 503."""
-
-    def __init__(self, respond: Respond, count_max: int = CONNECTIONS_MAX) -> None:
-        self._respond = respond
-        self._count_max = count_max
-        self._count = 0
-
-    async def serve(self, stream: trio.SocketStream) -> None:
-        """Serve one connection until it closes, or reject it if the limit has been reached."""
-        connection = Connection(stream, self._respond)
-        if self._count >= self._count_max:
-            message = f"the limit of {self._count_max} concurrent connections has been reached"
-            await connection.refuse(HttpError(503, message, RETRY_AFTER))
-            return
-        self._count += 1
-        try:
-            await connection.run()
-        except Exception:  # a failure on one connection must not stop the member
-            log.exception("unexpected error on an HTTP connection")
-        finally:
-            self._count -= 1
+        await nursery.start(trio.serve_listeners, serve, listeners)
+        task_status.started(url_of("http" if tls is None else "https", bind, listeners[0]))
 
 
 async def listen(bind: str, port: int) -> list[trio.SocketListener]:
@@ -112,7 +99,7 @@ async def listen(bind: str, port: int) -> list[trio.SocketListener]:
         ) from None
 
 
-def url_of(bind: str, listener: trio.SocketListener) -> str:
+def url_of(scheme: str, bind: str, listener: trio.SocketListener) -> str:
     """Return the URL at which this computer can reach the listener."""
     name = {"0.0.0.0": "127.0.0.1", "::": "[::1]"}.get(bind, f"[{bind}]" if ":" in bind else bind)  # noqa: S104
-    return f"http://{name}:{listener.socket.getsockname()[1]}"
+    return f"{scheme}://{name}:{listener.socket.getsockname()[1]}"

@@ -20,14 +20,21 @@ SIZE_MAX = 65_000
 
 A batch is sent as a single command, and the library limits commands to 65,536 bytes.
 """
+DEADLINE_SLACK_S = 0.5
+"""How much earlier than its deadline a write may time out.
+
+A batch times out at the deadline of its oldest write, so it includes only writes whose deadlines are this close. A
+batch with less time left than this is not sent, because its outcome would probably be unknown.
+"""
 
 
 class _Write:
     """A pending write in a batch."""
 
-    __slots__ = ("answer", "command", "error")
+    __slots__ = ("answer", "command", "deadline", "error")
 
-    def __init__(self, command: bytes) -> None:
+    def __init__(self, command: bytes, deadline: float) -> None:
+        self.deadline = deadline
         self.command = command
         self.answer: bytes | None = None
         self.error: failover.FailoverError | None = None
@@ -47,9 +54,9 @@ class SharedWrites:
         """Submit one write and return its reply.
 
         Raises the same exceptions as `Member.request`. If the call is cancelled, the write may or may not be
-        applied.
+        applied. The timeout includes the time spent waiting for earlier batches.
         """
-        write = _Write(command)
+        write = _Write(command, trio.current_time() + self._timeout_s)
         self._waiting.append(write)
         while write.answer is None and write.error is None:
             if self._is_in_flight:
@@ -67,7 +74,7 @@ class SharedWrites:
         size = len(writes[0].command)
         while self._waiting and len(writes) < BATCH_MAX:
             size += len(self._waiting[0].command) + 2
-            if size > SIZE_MAX:
+            if size > SIZE_MAX or self._waiting[0].deadline > writes[0].deadline + DEADLINE_SLACK_S:
                 break
             writes.append(self._waiting.popleft())
         return writes
@@ -78,11 +85,14 @@ class SharedWrites:
         error: failover.FailoverError = failover.OutcomeUnknown(
             "the server shut down; the write may or may not have been applied"
         )
+        left_s = round(writes[0].deadline - trio.current_time(), 1)
         try:
-            if len(writes) == 1:
-                writes[0].answer = await self._member.request(writes[0].command, self._timeout_s)
+            if left_s < DEADLINE_SLACK_S:
+                error = failover.NotHost(f"no host responded within {self._timeout_s:g} s; nothing was written")
+            elif len(writes) == 1:
+                writes[0].answer = await self._member.request(writes[0].command, left_s)
             else:
-                together = await self._member.request(many([write.command for write in writes]), self._timeout_s)
+                together = await self._member.request(many([write.command for write in writes]), left_s)
                 for write, answer in zip(writes, split_batch_reply(together), strict=True):
                     write.answer = answer
         except failover.FailoverError as raised:

@@ -5,6 +5,7 @@ time.
 from __future__ import annotations
 
 import json
+import re
 from collections import deque
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -44,6 +45,8 @@ class Client:
         self.stream = stream
         self._http = h11.Connection(h11.CLIENT)
         self._events: deque[Any] = deque()
+        self.last_event_id = ""
+        """The last ID among the events received so far, including those that `event` has not returned yet."""
 
     async def ask(self, method: str, path: str, body: bytes | str = b"", **headers: str) -> Reply:
         """Send a request and return the complete response. Underscores in header names become hyphens."""
@@ -77,6 +80,7 @@ class Client:
                 continue
             assert isinstance(piece, h11.Data), "the stream has ended"
             for event in bytes(piece.data).decode().split("\n\n"):
+                self.last_event_id = "".join(re.findall("(?m)^id: (.*)", event)) or self.last_event_id
                 if event.startswith("data: "):
                     self._events.append(json.loads(event.removeprefix("data: ")))
                 elif event.startswith("event: "):

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import os
+import re
+import socket
 import sys
+import tomllib
 
 import pytest
 from click.testing import CliRunner
 
 import failover
+from failover.cli.cluster_client import http_addresses
 from failover.cli.main import main
 from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import check_lease
@@ -147,3 +151,34 @@ def test_an_invalid_environment_variable_is_named_in_the_error(raw):
 def test_invalid_arguments_give_a_helpful_error_without_a_traceback(raw, tmp_path, arguments, words):
     done = CliRunner().invoke(main, [each.format(tmp_path) for each in arguments])
     assert done.exit_code in (1, 2) and words in done.output and "Traceback" not in done.output
+
+
+@pytest.mark.parametrize(
+    ("pattern", "replacement", "problem"),
+    [
+        (rb"10\.0\.0\.2", b"10.0.0.1", "more than once"),
+        (rb'token = "\w+"', b'token = ""', "16 to 256"),
+        (rb"secret =", b"size = 1\nsecret =", "a size of 1"),
+        (rb"secret =", b"tls = true\nsecret =", "must be a table"),
+        (rb"\[settings]", b"[tls]\ncertificate = 1\nkey = 'k'\n[settings]", "tls.certificate must be"),
+    ],
+)
+def test_a_cluster_file_that_cannot_work_is_refused(raw, pattern, replacement, problem):
+    with pytest.raises(failover.BadSettings, match=problem):
+        ClusterFile.parse(re.sub(pattern, replacement, raw), {})
+
+
+def test_init_writes_any_name_and_only_the_keys_that_earlier_releases_accept(tmp_path):
+    file, name = tmp_path / "office.toml", 'caf\xe9 "\U0001f680"'
+    CliRunner().invoke(main, ["init", str(file), "--members", MEMBERS, "--name", name])
+    assert ClusterFile.parse(file.read_bytes(), {}).name == name
+    assert tomllib.loads(file.read_text("utf-8")).keys() == {"name", "members", "secret", "token", "settings"}
+
+
+def test_the_monitor_reaches_every_machine_behind_one_name(monkeypatch):
+    records = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (f"10.0.0.{n}", 0)) for n in (2, 1, 3)]
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: records)
+    shared = failover.Group(addresses=("node:7700",), secret=bytes(32), size=3)
+    assert http_addresses(shared) == {f"10.0.0.{n}:7701": "node" for n in (1, 2, 3)}
+    separate = failover.Group(addresses=("a:7700", "[::1]:7800"), secret=bytes(32))
+    assert http_addresses(separate) == {"a:7701": "a", "[::1]:7801": "::1"}

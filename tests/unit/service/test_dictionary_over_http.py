@@ -107,8 +107,18 @@ async def test_a_watcher_gets_the_current_entries_and_then_each_change(world):
         ("PUT", "/kv/" + "k" * 1_025, b"", {}, 400),
         ("PUT", "/kv/", b"", {}, 404),
         ("PUT", "/kv/%FF", b"", {}, 400),
-        ("PUT", "/kv/a", b"", {"if_match": "*"}, 400),
-        ("PUT", "/kv/a", b"", {"if_match": '"abc"'}, 400),
+        ("PUT", "/kv/a", b"", {"if_match": "*"}, 412),
+        ("PUT", "/kv/a", b"", {"if_match": '"abc"'}, 412),
+        ("PUT", "/kv/a", b"", {"content_range": "bytes 0-0/2"}, 400),
+        ("GET", "/kv?prefx=a", b"", {}, 400),
+        ("GET", "/kv?watch=maybe", b"", {}, 400),
+        ("GET", "/kv?limit=1.5", b"", {}, 400),
+        ("GET", "/kv?limit=1&limit=2", b"", {}, 400),
+        ("PUT", "/topic", b'{"topic": "\\u0000paused"}', {}, 400),
+        ("PUT", "/message", b'{"topic": "\\u0000paused", "message": 1}', {}, 400),
+        ("GET", "/topic/%00paused", b"", {}, 400),
+        ("DELETE", "/topic/%00paused", b"", {}, 400),
+        ("GET", "/message/%00paused", b"", {}, 400),
         ("PUT", "/kv/a", b"", {"idempotency_key": "k" * 129}, 400),
         ("GET", "/kv?limit=0", b"", {}, 400),
         ("GET", "/kv?limit=nan", b"", {}, 400),
@@ -145,3 +155,29 @@ async def test_a_put_that_offers_http_2_stores_its_value(two):
     offer = {"connection": "Upgrade, HTTP2-Settings", "upgrade": "h2c", "http2_settings": "AAMAAABk"}
     assert (await host.ask("PUT", "/kv/color", "blue", **offer)).status == 204
     assert (await other.ask("GET", "/kv/color")).body == b"blue"
+
+
+async def test_false_turns_a_flag_off_and_cache_busters_are_ignored(two):
+    assert (await two[0].ask("GET", "/kv?watch=false&stale=false&_=1")).json() == {"entries": [], "next": None}
+    assert (await two[0].ask("GET", "/live?from=balancer")).status == 200
+
+
+async def test_an_idempotency_key_is_the_same_with_and_without_quotes(two):
+    assert (await two[0].ask("PUT", "/kv/a", "1", idempotency_key='"k1"')).status == 204
+    assert (await two[0].ask("PUT", "/kv/a", "2", idempotency_key="k1")).status == 422
+
+
+async def test_each_write_times_out_ten_seconds_after_it_arrived(world):
+    ann, ben = await services(world, 2)
+    async with opened(ben) as at_ben, trio.open_nursery() as writers:
+        world.air.cut.add(ann.address)
+        await trio.sleep(10)  # until ben has given up on the host
+
+        async def write(delay_s, size):
+            await trio.sleep(delay_s)
+            began = trio.current_time()
+            assert (await at_ben.connect().ask("PUT", "/kv/a", b"x" * size)).status == 503
+            assert 9 <= trio.current_time() - began <= 10.1
+
+        for delay_s, size in [(0, 40_000)] * 4 + [(2, 1), (2.1, 1), (8, 1)]:
+            writers.start_soon(write, delay_s, size)

@@ -14,7 +14,7 @@ from world import in_virtual_time, until
 import failover
 from failover.service.http.connection import Connection
 from failover.service.http.messages import HttpError
-from failover.service.http.relay import relay
+from failover.service.http.relay import MemberAddress, relay
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -42,7 +42,7 @@ async def connect(request, server, nursery, monkeypatch):
 
     async def respond(asked):
         try:
-            return await relay(("localhost", 1), asked, asked.path)
+            return await relay(MemberAddress("localhost", 1), asked, asked.path)
         except HttpError as refusal:
             return refusal.response
 

@@ -12,8 +12,8 @@ import failover
 from failover.service import ServiceMachine
 from failover.service.http.app_state import AppState
 from failover.service.http.auth import Auth
+from failover.service.http.connection_limiter import ConnectionLimiter
 from failover.service.http.router import Router
-from failover.service.http.server import ConnectionLimiter
 from failover.service.log_stream import open_log
 
 

@@ -17,9 +17,9 @@ import failover
 from failover.service import ServiceMachine, serve_http
 from failover.service.http.app_state import WAITING_MAX
 from failover.service.http.connection import IDLE_TIMEOUT_S, REQUEST_TIMEOUT_S
+from failover.service.http.connection_limiter import RESERVE, ConnectionLimiter
 from failover.service.http.request_reader import BODY_SIZE_MAX, HEADERS_SIZE_MAX
 from failover.service.http.routes import ROUTES
-from failover.service.http.server import ConnectionLimiter
 
 virtual = pytest.mark.trio(run=in_virtual_time)
 
@@ -126,13 +126,14 @@ async def test_malformed_http_is_rejected_and_the_connection_is_closed(client, n
 
 @virtual
 @pytest.mark.parametrize(
-    ("begin", "seconds"), [(b"", IDLE_TIMEOUT_S), (b"PUT /kv/a HTTP/1.1\r\n", REQUEST_TIMEOUT_S)]
+    ("begin", "seconds", "status"),
+    [(b"", IDLE_TIMEOUT_S, b""), (b"PUT /kv/a HTTP/1.1\r\n", REQUEST_TIMEOUT_S, b"HTTP/1.1 408")],
 )
-async def test_idle_and_slow_clients_are_disconnected_after_a_timeout(client, begin, seconds):
+async def test_idle_and_slow_clients_are_disconnected_after_a_timeout(client, begin, seconds, status):
     if begin:
         await client.stream.send_all(begin)
     began = trio.current_time()
-    assert await client.stream.receive_some() == b""
+    assert b"".join([data async for data in client.stream])[:12] == status
     assert seconds - 1 < trio.current_time() - began < seconds + 1
 
 
@@ -173,17 +174,45 @@ async def test_concurrent_streams_and_long_polls_are_limited(world):
         assert (await client.ask("GET", "/message/mail?wait=1")).status == 404
 
 
-@virtual
-async def test_a_connection_over_the_limit_gets_503_immediately(world, nursery):
+@pytest.fixture
+async def connect_limited(world, nursery):
+    """Return a function that opens a connection to a server with a limit of two connections."""
     (ann,) = await services(world)
     async with opened(ann) as at_ann:
-        door = ConnectionLimiter(at_ann.site.respond, count_max=1)
-        streams = [memory_stream_pair() for _ in range(2)]
-        for _, its in streams:
-            nursery.start_soon(door.serve, its)
+        limiter = ConnectionLimiter(at_ann.site.respond, count_max=2)
+
+        async def connect():
+            mine, its = memory_stream_pair()
+            nursery.start_soon(limiter.serve, its)
             await wait_all_tasks_blocked()
-        assert b"503" in await streams[1][0].receive_some()
-        assert (await Client(streams[0][0]).ask("GET", "/live")).status == 200
+            return Client(mine)
+
+        yield connect
+
+
+@virtual
+@pytest.mark.parametrize("begin", [b"", b"GET /kv HT"], ids=["idle", "slow"])
+async def test_at_the_limit_a_new_connection_replaces_the_one_that_has_waited_longest(connect_limited, begin):
+    active, waiting = await connect_limited(), await connect_limited()
+    await waiting.stream.send_all(begin)
+    await trio.sleep(2)  # long enough to count as idle
+    assert (await active.ask("GET", "/kv")).status == 200
+    assert (await (await connect_limited()).ask("GET", "/kv")).status == 200
+    assert await waiting.stream.receive_some() == b""
+    assert (await active.ask("GET", "/kv")).status == 200
+
+
+@virtual
+async def test_when_all_connections_are_busy_only_health_checks_are_answered(connect_limited):
+    for _ in range(2):
+        watcher = await connect_limited()
+        await watcher.send("GET", "/kv?watch")
+        assert await watcher.event() == "event: present"
+    surplus = [await connect_limited() for _ in range(RESERVE + 1)]
+    assert await surplus[0].stream.receive_some() == b"", "the reserve is limited too"
+    for path, status in {"/host": 200, "/live": 200, "/ready": 200, "/kv": 503}.items():
+        reply = await (await connect_limited()).ask("GET", path)
+        assert (reply.status, reply.headers["connection"]) == (status, "close")
 
 
 async def test_serve_http_reports_its_url_and_raises_if_it_cannot_listen(nursery):

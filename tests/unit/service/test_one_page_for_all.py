@@ -55,7 +55,7 @@ async def test_the_monitor_proxies_requests_to_its_members(nursery):
         nursery.cancel_scope.cancel()
 
 
-@pytest.mark.parametrize("members", [[], ["10.0.0.1:7701"], ["https://10.0.0.1:7701"], ["http://10.0.0.1:x"]])
+@pytest.mark.parametrize("members", [[], ["10.0.0.1:7701"], ["ftp://10.0.0.1:7701"], ["http://10.0.0.1:x"]])
 async def test_invalid_member_urls_are_rejected(members):
     with pytest.raises(failover.UsageError):
         await serve_monitor(members, port=0)

@@ -7,7 +7,9 @@ import trio
 from http_client import opened, services
 from world import in_virtual_time
 
+from failover.machines.dictionary_machine import Command
 from failover.service import queue_of
+from failover.service.state import TOPICS
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -100,3 +102,31 @@ async def test_python_and_http_clients_share_the_queue_and_http_clients_keep_the
 @pytest.mark.parametrize("name", ["", "1", "1-", "-1", "1-2-3", "a-b", "1" * 30 + "-1"])
 async def test_a_malformed_message_id_is_rejected(two, name):
     assert (await two[0].ask("POST", f"/taken/{name}/done")).status in (400, 404)
+
+
+@pytest.mark.parametrize(
+    ("sent", "stored"),
+    [
+        ("12345678901234567.89", "12345678901234567.89"),
+        ('{ "b": [1.0, 1E2],\n "a": "x \\" }, y" }', '{"b":[1.0,1E2],"a":"x \\" }, y"}'),
+        ('"' + "ж" * 29_000 + '"', '"' + "ж" * 29_000 + '"'),
+        ('"' + "\\u0436" * 10_500 + '"', '"' + "ж" * 10_500 + '"'),
+        ('"\\ud800\\n"', '"\\ud800\\n"'),
+    ],
+    ids=["digits", "spaces", "UTF-8", "escapes", "unpaired surrogate"],
+)
+async def test_a_message_keeps_its_digits_and_is_stored_as_utf_8(world, sent, stored):
+    (ann,) = await services(world)
+    async with opened(ann) as server:
+        client = server.connect()
+        await client.ask("PUT", "/topic", '{"topic": "mail"}')
+        assert (await client.ask("PUT", "/message", f' {{"message": {sent}, "topic": "mail"}} ')).status == 200
+        reply = await client.ask("GET", "/message/mail")
+        assert reply.body.decode() == f'{{"success": true, "message": {stored}}}\n'
+
+
+async def test_the_flags_of_the_service_are_not_listed_as_topics(world):
+    (ann,) = await services(world)
+    await ann.member.request(bytes([TOPICS]) + Command((), ((b"\0flag", b""),)).encode())
+    async with opened(ann) as server:
+        assert (await server.connect().ask("GET", "/topic")).json()["topics"] == []
