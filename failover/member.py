@@ -566,8 +566,8 @@ async def open_member(
             creates the cluster. The remaining computers join when they start.
         wake: Called from the member's thread whenever an event has been queued.
         fitness: A function that returns how suitable this computer is as host, from 1 (worst) to 255 (best), or 0
-            if unknown. It is called every few seconds and must not block. By default, the library measures fitness
-            itself.
+            if unknown. It is called every few seconds and must not block. Without this function, or whenever it
+            returns None, the library measures fitness itself.
         surroundings: Replacements for the clock, the random number generator and other parts of the environment,
             mainly for tests.
 

@@ -30,9 +30,9 @@ Computing the CPU load takes two samples, so a short delay makes the first fitne
 """
 SMOOTHING = 0.3
 """The weight of the latest sample in the moving average of the CPU load."""
-Fitness = Callable[[], int]
+Fitness = Callable[[], int | None]
 """A custom function that rates how suitable this computer is as the host. It returns a score from 1 to 255, where
-higher is better, or 0 for unknown. It is called periodically and must not block.
+higher is better, 0 for unknown, or None to use the default score. It is called periodically and must not block.
 """
 
 
@@ -140,10 +140,9 @@ class FitnessWatch:
 
     async def run(self) -> NoReturn:
         """Update the fitness score until cancelled, using the application's fitness function if there is one."""
-        if self._custom is not None:
-            while True:
-                self._set_score(self._call_custom(self._custom))
-                await trio.sleep(SAMPLE_INTERVAL_S)
+        while (custom := self._call_custom()) is not None:  # do not sample the system until that is necessary
+            self._set_score(custom)
+            await trio.sleep(SAMPLE_INTERVAL_S)
         before, load = await self._sample(), None
         await trio.sleep(FIRST_SAMPLE_S)
         while True:
@@ -151,20 +150,21 @@ class FitnessWatch:
             latest = load_between(before, computer)
             load = latest if load is None else load + SMOOTHING * (latest - load)
             before = computer
-            self._set_score(score(self._measures(computer, load)))
+            custom = self._call_custom()
+            self._set_score(score(self._measures(computer, load)) if custom is None else custom)
             await trio.sleep(SAMPLE_INTERVAL_S)
 
     def _measures(self, computer: Computer, load: float) -> Measures:
         return Measures(round_trips_s=tuple(self._round_trips_s()), load=load, charge=computer.charge)
 
-    def _call_custom(self, custom: Fitness) -> int:
-        """Call the application's fitness function, and return its score.
+    def _call_custom(self) -> int | None:
+        """Call the application's fitness function, and return its score, or None to use the default score.
 
         If the function fails, the score is reported as unknown. Only the first failure is logged.
         """
         try:
-            hint = custom()
-            if not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX:
+            hint = self._custom() if self._custom is not None else None
+            if hint is not None and (not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX):
                 raise ValueError(f"fitness() must return an integer from 0 to {HINT_MAX}, got {hint!r}")
         except Exception as error:  # keep running, because a missing score only affects the choice of host
             if not self._has_logged_error:

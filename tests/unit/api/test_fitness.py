@@ -180,7 +180,7 @@ async def test_load_is_smoothed_so_a_short_burst_barely_lowers_the_score():
 @pytest.mark.trio(run=in_virtual_time)
 async def test_a_custom_fitness_is_used_unchanged_and_invalid_values_count_as_zero(caplog):
     hints = []
-    said = iter([200, 1, 0, 255, 256, -1, 2.5, "fit", None, 7])
+    said = iter([200, 1, 0, 255, 256, -1, 2.5, "fit", b"7", 7])
 
     def own():
         try:
@@ -192,6 +192,17 @@ async def test_a_custom_fitness_is_used_unchanged_and_invalid_values_count_as_ze
         await watch(hints, own=own).run()
     assert hints == [200, 1, 0, 255, 0, 0, 0, 0, 0, 7, 0, 0]
     assert len(caplog.records) == 1, "an invalid fitness must be logged only once"
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_a_custom_fitness_of_none_selects_the_measured_score(caplog):
+    measured, hints, scores = [], [], [1, None, 1]
+    with trio.move_on_after(10):
+        await watch(measured).run()
+    with trio.move_on_after(30):
+        await watch(hints, own=lambda: scores.pop(0) if scores else None).run()
+    assert hints[:3] == [1, 1, measured[0]]
+    assert not caplog.records
 
 
 # --- members ---
