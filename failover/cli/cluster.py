@@ -22,6 +22,7 @@ from failover.cli.log_options import configure_logging, log_options
 from failover.service.cluster_file import SECRET_SIZE, SIZE_MAX, ClusterFile, service_settings
 from failover.service.command_runner import CommandRunner
 from failover.service.machine import LocalConfig, run_machine
+from failover.service.protection import Protection
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 
@@ -140,12 +141,25 @@ class PassthroughCommand(click.Command):
 )
 @click.option(
     "--check",
-    help="Health check command, run every 5 s. If the check fails three times in a row, COMMAND is restarted.",
+    help="Health check command, run every 5 s without a shell. If the check fails three times in a row, COMMAND "
+    "is restarted.",
 )
 @click.option(
     "--check-http",
     metavar="URL",
     help="Like --check, but the check is an HTTP request to URL. A 2xx or 3xx status passes.",
+)
+@click.option(
+    "--pid-namespace/--no-pid-namespace",
+    default=None,
+    help="Run COMMAND in its own PID namespace, so that the kernel kills all of its processes if failover dies.  "
+    "[default: for root, where permitted]",
+)
+@click.option(
+    "--watchdog",
+    metavar="DEVICE",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="A watchdog device, such as /dev/watchdog, that resets this machine if COMMAND cannot be stopped.",
 )
 @click.argument("command", metavar="-- COMMAND...", nargs=-1, required=True)
 def run(
@@ -154,7 +168,7 @@ def run(
     """Keep COMMAND running on exactly one of the machines in FILE.
 
     If that machine fails, another machine starts COMMAND within seconds. The new process starts only after the old
-    process and all of its children have stopped.
+    process and all of its children have stopped. COMMAND must stay in the foreground.
 
     COMMAND receives the environment variables FAILOVER_EPOCH, FAILOVER_MEMBER, FAILOVER_HTTP and FAILOVER_TOKEN.
     FAILOVER_EPOCH is a fencing token: a number that increases with each failover.
@@ -174,7 +188,9 @@ def run(
         raise click.BadParameter(str(error), param_hint="--check-http") from None
 
     def runner(variables: Mapping[str, str]) -> CommandRunner:
-        return CommandRunner(list(command), {**os.environ, **variables}, stop_within, tuple(checks))
+        protection = Protection.choose(wants_namespace=options["pid_namespace"], watchdog=options["watchdog"])
+        environment = {**os.environ, **variables}
+        return CommandRunner(list(command), environment, stop_within, tuple(checks), protection=protection)
 
     _run(options, runner)
 

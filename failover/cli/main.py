@@ -18,8 +18,8 @@ from failover import __version__, freeze_support
 COMMANDS_BY_MODULE = {
     "cluster": ("init", "run", "member"),
     "status": ("status",),
-    "control": ("hand-over",),
     "cluster_client": ("get", "put", "watch", "monitor", "read-token"),
+    "control": ("hand-over", "restart", "pause", "resume"),
     "recovery": ("backup", "restore", "recover", "remove"),
     "sidecar": ("sidecar",),
     "witness": ("witness",),

@@ -4,37 +4,106 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from typing import Any
 
 import click
+from rich import box
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
 from failover.cli.cluster_client import Client, member_options
+from failover.encoding.displayed_text import displayed_name
+from failover.service.http.gate import WAITING
+
+EXIT_DOWN, EXIT_WARNINGS = 3, 4
 
 
 @click.command()
 @member_options
 @click.option("--json", "as_json", is_flag=True, help="Print the member's full status as JSON.")
-def status(file: Path, at: str | None, as_json: bool) -> None:
-    """Show the members and the host of the cluster in FILE."""
-    body = Client(file, at).fetch("GET", "/status")
+@click.option("--strict", is_flag=True, help="Exit with status 4 if the service is up but has warnings.")
+def status(file: Path, at: str | None, as_json: bool, strict: bool) -> None:
+    """Show the state of the service and its machines.
+
+    The exit status is 0 if the service is up, 3 if it is down, and 1 if the member cannot be queried.
+    """
+    try:
+        body = Client(file, at).fetch("GET", "/status")
+    except click.ClickException as error:
+        if not error.message.startswith(WAITING):
+            raise
+        error.show()
+        raise SystemExit(EXIT_DOWN) from None
+    report = json.loads(body)
+    service = report.get("service") or _assess_without_reports(report)
     if as_json:
         click.echo(body)
-        return
-    known = json.loads(body)
-    table = Table(title=f"term {known['term']}, {known['applied_index']} entries")
-    for head in ("machine", "role", "round trip", "voter"):
-        table.add_column(head)
-    # Members other than the host need not be connected to each other. A missing connection therefore does not
-    # always mean that a member is offline. Report members as offline only if this status comes from the host, or
-    # if there is no host.
-    knows_all = known["host"] in (None, known["member"])
-    for each in known["members"]:
-        is_offline = not each["is_connected"] and knows_all
-        role = "host" if each["is_host"] else "offline" if is_offline else "member"
-        trip = f"{each['round_trip_ms']:.1f} ms" if each["round_trip_ms"] is not None else ""
-        table.add_row(Text(each["name"]), role, trip, "yes" if each["kind"] == "voter" else "no")
-    Console().print(table)
-    if known["host"] is None:
-        click.echo("The cluster has no host: a majority of the voters must be online.")
+    else:
+        _print(report, service)
+    if not service["is_up"]:
+        raise SystemExit(EXIT_DOWN)
+    if strict and service["warnings"]:
+        raise SystemExit(EXIT_WARNINGS)
+
+
+def _assess_without_reports(report: dict[str, Any]) -> dict[str, Any]:
+    """Assess a member of an earlier release, or one that is embedded in a program. Neither reports on commands."""
+    host = next((each["name"] for each in report["members"] if each["is_host"]), None)
+    return {
+        "name": "cluster",
+        "is_up": host is not None,
+        "summary": "down: there is no host" if host is None else f"{host} is the host",
+        "warnings": [f"{each['name']} is down" for each in report["members"] if _is_down(report, each)],
+    }
+
+
+def _is_down(report: dict[str, Any], member: dict[str, Any]) -> bool:
+    # In earlier releases, a follower lists the other followers as disconnected whenever they are idle.
+    return not member["is_connected"] and ("relay" in report or report["host"] in (None, report["member"]))
+
+
+def _print(report: dict[str, Any], service: dict[str, Any]) -> None:
+    console = Console(highlight=False)
+
+    def print_line(text: str, style: str = "") -> None:
+        console.print(Text(displayed_name(text), style), soft_wrap=True)
+
+    print_line(f"{service['name']}: {service['summary']}", "bold green" if service["is_up"] else "bold red")
+    members = sorted(report["members"], key=lambda each: each["name"])
+    commands = [each["command"] for each in members if (each.get("command") or {}).get("command")]
+    for command in sorted({each["command"] for each in commands}):
+        print_line(f"command: {command}")
+    headings = ["machine", "address", "role", *(["command", "restarts", "last check"] if commands else [])]
+    table = Table(*headings, box=box.SIMPLE_HEAD, pad_edge=False)
+    for member in members:
+        cells = [member["name"], (member["link"] or {}).get("address", "(queried)"), _role(report, member)]
+        cells += _command_cells(member.get("command")) if commands else []
+        table.add_row(*map(Text, map(displayed_name, cells)), style="red" if _is_down(report, member) else "")
+    console.print(table)
+    for warning in service["warnings"]:
+        print_line(f"warning: {warning}", "yellow")
+
+
+def _role(report: dict[str, Any], member: dict[str, Any]) -> str:
+    if _is_down(report, member):
+        return "down" if member.get("down_s") is None else f"down for {_duration(member['down_s'])}"
+    return "host" if member["is_host"] else str(member["kind"])
+
+
+def _command_cells(command: dict[str, Any] | None) -> list[str]:
+    if command is None or not command["command"]:
+        return ["unknown" if command is None else "none", "", ""]
+    state, check = command["state"], ""
+    if state != "standby":
+        state += f" {_duration(command['state_s'])}"
+        if command["check_ago_s"] is not None:
+            check = f"{'failed' if command['check_error'] else 'passed'} {_duration(command['check_ago_s'])} ago"
+    return [state, str(command["restarts"]), check]
+
+
+def _duration(seconds: float) -> str:
+    for unit, size in (("d", 86_400), ("h", 3_600), ("min", 60)):
+        if seconds >= 2 * size:
+            return f"{seconds // size:.0f} {unit}"
+    return f"{seconds:.0f} s"

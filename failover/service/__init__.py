@@ -5,9 +5,12 @@ Layout:
 - `cluster_file` parses the configuration that all computers share.
 - `tls` loads the certificates that the cluster file names.
 - `machine` runs one computer's member and HTTP server.
-- `command_runner` runs the user's command while this computer's member is the host.
+- `coordinator` moves the host role to a computer that can run the command, and exchanges `reports` about it.
+- `health` assesses the service as a whole.
+- `command_runner` restarts the user's command while this computer's member is the host, and `command_process` runs
+  it once.
 - `command_supervisor` stops the command before another member can become the host. It runs as a separate process,
-  so it works even if the member crashes or hangs.
+  so it works even if the member crashes or hangs. `protection` chooses what the kernel does if both fail.
 - `checks` implements the command's health checks.
 - `state` combines a dictionary and a queue from `failover.machines` into one state machine.
 - `receipts` lets HTTP clients consume items from the queue.

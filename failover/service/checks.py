@@ -45,12 +45,15 @@ def check_http(url: str) -> Check:
         raise failover.UsageError(
             f"the health check needs a URL such as http://127.0.0.1:8080/health, got {url!r}"
         )
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # the URL is local, so bypass proxies
+    # An opener with only these handlers uses no proxy, follows no redirect, and returns every status.
+    opener = urllib.request.OpenerDirector()
+    opener.add_handler(urllib.request.HTTPHandler())
+    opener.add_handler(urllib.request.HTTPSHandler())
 
     def ask() -> str:
         try:
-            with opener.open(url, timeout=TIMEOUT_S):
-                return ""
+            with opener.open(url, timeout=TIMEOUT_S) as response:
+                return "" if 200 <= response.status < 400 else f"{url}: {response.status} {response.reason}"
         except (OSError, HTTPException, ValueError) as error:
             return f"{url}: {getattr(error, 'reason', error)}"
 

@@ -1,22 +1,23 @@
-"""Keeps the user's command running on whichever member is the host, for `failover run`."""
+"""Keeps the user's command running and healthy while this member is the host, for `failover run`."""
 
 from __future__ import annotations
 
 import logging
 import math
 import shlex
-import socket
-import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
-from pathlib import Path
+from functools import partial
+from typing import NoReturn
 
 import trio
 
 import failover
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
-from failover.service import command_supervisor
+from failover.service import command_supervisor, reports
+from failover.service.command_process import CommandProcess, open_command
+from failover.service.protection import Protection, Watchdog
+from failover.service.reports import Report, shorten
 
 log = logging.getLogger("failover")
 
@@ -45,24 +46,21 @@ START_LEASE_MIN_S = 0.5
 SHORT_LEASE_WARNING_S = 2.0
 """Seconds to wait for the host's lease to reach `START_LEASE_MIN_S` before logging a warning."""
 FAILURES_MAX = 5
-"""After this many consecutive failures of the command, the runner gives up so that another member can try."""
-SUPERVISOR_TIMEOUT_S = 2.0
-"""Seconds that the supervisor process gets to exit, in addition to the command's `stop_within_s`.
-
-If the supervisor is still running after that, both the supervisor and the command are killed.
-"""
+"""After this many consecutive failures, the command is in the state `failed`, so that another machine can try."""
+COOLDOWN_S, COOLDOWN_MAX_S = 10.0, 60.0
+"""How long the state `failed` lasts. The period doubles each time, until the command has had a healthy run."""
+SETTLE_S = 1.0
+"""After a failure, a command without health checks must run for this many seconds to count as running."""
+FIRST_CHECK_INTERVAL_S = 0.25
+"""Seconds between health checks until the first one passes, so that a load balancer can switch over promptly."""
 
 Check = Callable[[], Awaitable[str]]
 """A health check. Returns a description of the problem, or an empty string if the command is healthy."""
 
 
-class CommandFails(failover.FailoverError):
-    """The user's command failed `FAILURES_MAX` times in a row on this computer."""
-
-
 @dataclass
 class CommandRunner:
-    """Keeps one command running while this member is the host. Pass its `serve` method to `open_member`."""
+    """Keeps one command running for as long as `keep_running` is called."""
 
     command: list[str]
     environment: Mapping[str, str]
@@ -73,207 +71,251 @@ class CommandRunner:
     check_every_s: float = 5.0
     check_failures: int = 3
     """The command is restarted after this many consecutive failed health checks."""
-    _is_ending: bool = False
-    _was_unhealthy: bool = False
-    """Whether the command was last stopped because it failed its health checks."""
-    _socket: socket.socket | None = None
-    """The socket to the supervisor process, or None if no supervisor is running."""
-    _idle: trio.Event = field(default_factory=trio.Event)
+    protection: Protection = field(default_factory=Protection)
+    is_paused: Callable[[], bool] = bool
+    """Returns whether the service is paused. If so, the command is neither started nor restarted."""
+
+    def __post_init__(self) -> None:
+        """Start in standby."""
+        self.state, self._state_since = reports.STANDBY, command_supervisor.now()
+        self._restarts = 0
+        self._last_error = ""
+        self._checked_at: float | None = None
+        self._check_error = ""
+        self._failures = 0
+        self._cooldown_s = 0.0
+        self._failed_until = -math.inf
+        self._holds = 0
+        """The number of calls to `hold` that have not been released."""
+        self._process: CommandProcess | None = None
+        self._stop_reason = ""
+        """Why the current run was asked to stop: a failed health check, or "requested". Empty if it was not."""
 
     @property
     def name(self) -> str:
         """The command line, shortened for log messages."""
-        return shlex.join(self.command)[:80]
+        return shorten(shlex.join(self.command)[:80])
 
-    async def serve(self, host: failover.Host) -> None:
-        """Run the user's command while this member is the host.
+    def report(self) -> Report:
+        """Return the command's current state."""
+        if self.state == reports.FAILED and trio.current_time() >= self._failed_until:
+            self._set_state(reports.STANDBY)
+        now = command_supervisor.now()
+        return Report(
+            state=self.state,
+            command=self.name,
+            state_s=now - self._state_since,
+            restarts=self._restarts,
+            last_error=shorten(self._last_error),
+            check_ago_s=None if self._checked_at is None else now - self._checked_at,
+            check_error=shorten(self._check_error),
+            protection=self.protection.name,
+        )
 
-        Meanwhile, every request from a member is accepted and proposed to the Raft log.
-
-        Raises CommandFails if the command keeps failing. Another member then takes over as the host.
-        """
-        async with open_unwrapping_nursery() as nursery:
-            nursery.start_soon(propose_all, host)
-            await self._keep_running(host)
-
-    async def _keep_running(self, host: failover.Host) -> None:
-        failures = 0
-        while not self._is_ending:
-            began = trio.current_time()
-            self._was_unhealthy = False
-            await self._wait_for_lease(host)
-            status = await self._run(host)
-            if self._is_ending:
-                break
-            failures = failures + 1 if self._was_unhealthy or trio.current_time() - began < HEALTHY_RUN_S else 0
-            pause_s = RESTART_DELAY_S * 2 ** max(0, failures - 1)
-            if failures >= FAILURES_MAX:
-                raise CommandFails(f"{self.name} failed {failures} times in a row")
-            log.warning("%s exited (%s); restarting it in %.1f s", self.name, _describe_status(status), pause_s)
-            await trio.sleep(pause_s)
-        await trio.sleep_forever()
-
-    async def _wait_for_lease(self, host: failover.Host) -> None:
-        """Wait until the host's lease has enough time left to start the command.
-
-        The wait is canceled if this member stops being the host.
-        """
-        warn_at = trio.current_time() + SHORT_LEASE_WARNING_S
-        while host.lease_s < START_LEASE_MIN_S:
-            if trio.current_time() >= warn_at:
-                warn_at = math.inf
-                log.warning(
-                    "%s has not started: it needs a lease of at least %g s, but the host's lease expires "
-                    "in %.2f s; increase the promise_s setting",
-                    self.name,
-                    START_LEASE_MIN_S,
-                    host.lease_s,
-                )
-            await trio.sleep(LEASE_UPDATE_INTERVAL_S)
-
-    async def end(self) -> None:
-        """Stop the command and do not restart it.
+    async def hold(self) -> None:
+        """Stop the command, and keep it stopped until `release` is called.
 
         Call this method while the member is still the host. The command then has the full `stop_within_s` seconds
         to exit. If the member gives up the host role first, the supervisor kills the command when the host's lease
         expires, which may be sooner.
         """
-        self._is_ending = True
-        if self._socket is not None:
-            self._send(f"stop {self.stop_within_s}")
-            with trio.move_on_after(self.stop_within_s + SUPERVISOR_TIMEOUT_S):
-                await self._idle.wait()
+        self._holds += 1
+        self._stop("requested")
+        while self._process is not None:  # noqa: ASYNC110 - rare and brief, and simpler than an event per run
+            await trio.sleep(command_supervisor.POLL_INTERVAL_S)
 
-    async def _run(self, host: failover.Host) -> int | None:
-        """Run the command once and return its exit status, or None if the status is unknown."""
-        async with self._supervised(host) as connection, trio.open_nursery() as nursery:
-            nursery.start_soon(self._report_lease, host)
-            nursery.start_soon(self._keep_checking)
+    def release(self) -> None:
+        """Undo one call to `hold`. The command starts at once, even if it has failed recently."""
+        self._holds -= 1
+        self._failed_until = -math.inf
+
+    async def keep_running(self, host: failover.Host) -> NoReturn:
+        """Run the command, and restart it whenever it exits. Stops the command when canceled."""
+        try:
+            while True:
+                await self._wait_until_allowed(host)
+                began = trio.current_time()
+                problem = await self._run(host)
+                was_healthy = not self._stop_reason and trio.current_time() - began >= HEALTHY_RUN_S
+                if was_healthy:
+                    self._failures, self._cooldown_s = 0, 0.0
+                if self._stop_reason != "requested":
+                    await self._back_off(problem, is_failure=not was_healthy, has_lease=host.lease_s > 0)
+        finally:
+            self._failures = 0
+            if self.state != reports.FAILED:
+                self._set_state(reports.STANDBY)
+
+    async def _back_off(self, problem: str, *, is_failure: bool, has_lease: bool) -> None:
+        """Record that the command has exited unexpectedly, and wait before the next start."""
+        if not has_lease:
+            log.warning("%s was stopped because this machine's lease as the host expired", self.name)
+            return
+        self._restarts += 1
+        self._failures += is_failure
+        self._last_error = problem
+        if self.is_paused():
+            log.warning("%s %s; not restarting it, because the service is paused", self.name, problem)
+        elif self._failures >= FAILURES_MAX:
+            self._cooldown_s = min(2 * self._cooldown_s or COOLDOWN_S, COOLDOWN_MAX_S)
+            self._failures, self._failed_until = 0, trio.current_time() + self._cooldown_s
+            self._set_state(reports.FAILED)
+            log.error(
+                "%s failed %d times in a row: it %s; not starting it on this machine for %g s",
+                self.name,
+                FAILURES_MAX,
+                problem,
+                self._cooldown_s,
+            )
+        else:
+            delay_s = RESTART_DELAY_S * 2 ** max(0, self._failures - 1)
+            self._set_state(reports.RESTARTING)
+            log.warning("%s %s; restarting it in %.1f s", self.name, problem, delay_s)
+            await trio.sleep(delay_s)
+
+    async def _wait_until_allowed(self, host: failover.Host) -> None:
+        """Wait until the command may start, and the host's lease has enough time left to start it."""
+        warn_at = trio.current_time() + SHORT_LEASE_WARNING_S
+        while True:
+            lease_s = host.lease_s - self.protection.margin_s
+            if self._holds or self.is_paused():
+                self._set_state(reports.STOPPED)
+            elif trio.current_time() < self._failed_until:
+                self._set_state(reports.FAILED)
+            elif lease_s >= START_LEASE_MIN_S:
+                return
+            elif trio.current_time() >= warn_at:
+                warn_at = math.inf
+                log.warning(
+                    "%s has not started: it needs a lease of at least %g s, but the host's lease expires "
+                    "in %.2f s; increase the promise_s setting",
+                    self.name,
+                    START_LEASE_MIN_S + self.protection.margin_s,
+                    host.lease_s,
+                )
+            await trio.sleep(LEASE_UPDATE_INTERVAL_S)
+
+    async def _run(self, host: failover.Host) -> str:
+        """Run the command once, and describe how it ended."""
+        self._stop_reason, self._checked_at, self._check_error = "", None, ""
+        self._set_state(reports.STARTING)
+        environment = {**self.environment, "FAILOVER_EPOCH": str(host.epoch.term)}
+        deadline = partial(self._deadline, host)
+        try:
+            async with open_command(self.command, environment, self.protection, deadline) as process:
+                self._process = process
+                if self._holds:  # `hold` was called while the supervisor was being started
+                    self._stop("requested")
+                await self._supervise(process, host)
+        except OSError as error:
+            return f"could not be started ({error})"
+        finally:
+            self._process = None
+        return self._stop_reason or _describe_exit(process)
+
+    async def _supervise(self, process: CommandProcess, host: failover.Host) -> None:
+        async with open_unwrapping_nursery() as nursery:
+            nursery.start_soon(self._report_lease, process, host)
+            nursery.start_soon(self._keep_checking, process)
             try:
-                status = await _wait_for_exit(connection)
+                await process.wait()
             # This member is losing the host role. Ask the command to stop; the supervisor kills it if the lease
             # expires first.
             except trio.Cancelled:
-                with trio.CancelScope(shield=True), trio.move_on_after(self.stop_within_s + SUPERVISOR_TIMEOUT_S):
-                    self._send(f"stop {self.stop_within_s}")
-                    await _wait_for_exit(connection)
+                self._stop("requested")
+                with trio.CancelScope(shield=True):
+                    await process.wait()
                 raise
             nursery.cancel_scope.cancel()
-        return status
 
-    @asynccontextmanager
-    async def _supervised(self, host: failover.Host) -> AsyncIterator[trio.socket.SocketType]:
-        """Start the command under a supervisor process, and yield a socket that is connected to the supervisor.
-
-        When the block exits, both processes have been stopped.
-        """
-        mark = self.environment.get(command_supervisor.MARK)
-        # If an earlier supervisor was killed, some of the command's processes may still be running. Kill them
-        # first.
-        while mark and (left := command_supervisor.marked(mark)):
-            command_supervisor.kill(left)
-            await trio.sleep(0.01)
-        ours, its = socket.socketpair()
-        environment = {**self.environment, "FAILOVER_EPOCH": str(host.epoch.term)}
-        supervisor = [sys.executable, "-I", "-S", str(Path(command_supervisor.__file__)), str(its.fileno())]
-        command = [*supervisor, str(_lease_deadline(host)), *self.command]
-        with its:
-            process = await trio.lowlevel.open_process(
-                command, stdin=-3, env=environment, pass_fds=(its.fileno(),), start_new_session=True
-            )
-        self._idle, self._socket = trio.Event(), ours
-        try:
-            with trio.socket.from_stdlib_socket(ours) as connection:
-                yield connection
-        finally:
-            self._socket = None
-            # If the supervisor is still running at this point, it is hung. Killing the supervisor also kills the
-            # command.
-            process.kill()
-            with trio.CancelScope(shield=True):
-                await process.wait()
-            self._idle.set()
-
-    async def _report_lease(self, host: failover.Host) -> None:
+    async def _report_lease(self, process: CommandProcess, host: failover.Host) -> NoReturn:
         was_over = False
         while True:
-            until, is_over = _lease_deadline(host), host.lease_s == 0
+            until, is_over = self._deadline(host), host.lease_s == 0
             # Do not report an expired lease right away, because the supervisor would kill the command at once.
             # This task is about to be canceled, which stops the command gracefully. If the task is still running
             # at the next iteration, report the expiry then.
             if not is_over or was_over:
-                self._send(f"until {until}")
+                process.renew(until)
             was_over = is_over
             await trio.sleep(LEASE_UPDATE_INTERVAL_S)
 
-    def _send(self, message: str) -> None:
-        if self._socket is not None:
-            with suppress(OSError):  # the supervisor has exited, or it is hung and its socket buffer is full
-                self._socket.send(message.encode() + b"\n")
+    def _deadline(self, host: failover.Host) -> float:
+        """Return the time by which the command must have stopped, unless the host's lease is renewed.
 
-    async def _keep_checking(self) -> None:
+        The result is the current time plus the remaining lease, and the clock is read first. If the process stalls
+        between the two reads, the result is too early rather than too late, which is safe.
+        """
+        now = command_supervisor.now()
+        return now + min(host.lease_s - self.protection.margin_s, LEASE_MAX_S)
+
+    async def _keep_checking(self, process: CommandProcess) -> None:
         """Run the health checks periodically. If they keep failing, stop the command so that it is restarted."""
+        await process.started.wait()
+        log.info("started %s", self.name)
+        if not self.checks:
+            await trio.sleep(SETTLE_S if self._failures or self._cooldown_s else 0)
+            if not self._stop_reason:
+                self._set_state(reports.RUNNING)
+            return
         failures, counts_at = 0, trio.current_time() + STARTUP_GRACE_S
-        while self.checks:
-            await trio.sleep(self.check_every_s)
+        while True:
+            is_starting = trio.current_time() < counts_at
+            await trio.sleep(min(self.check_every_s, FIRST_CHECK_INTERVAL_S if is_starting else math.inf))
             problems = " and ".join([problem for check in self.checks if (problem := await check())])
+            if self.protection.orphans is not None:
+                self.protection.orphans.reap(keep=process.supervisor.pid)
+            if self._stop_reason:
+                return
+            self._checked_at, self._check_error = command_supervisor.now(), problems
             if not problems:
-                counts_at = 0.0
-            failures = failures + 1 if problems and trio.current_time() >= counts_at else 0
+                failures, counts_at = 0, -math.inf
+                self._set_state(reports.RUNNING)
+            elif not is_starting:
+                failures = 0 if self.is_paused() else failures + 1
+                self._set_state(reports.UNHEALTHY)
             if failures >= self.check_failures:
-                log.warning("health check failed for %s (%s); restarting it", self.name, problems)
-                self._was_unhealthy = True
-                self._send(f"stop {self.stop_within_s}")
+                log.warning("health check failed for %s (%s); stopping it", self.name, problems)
+                self._stop(f"failed its health check ({problems})")
                 return
 
+    def _stop(self, reason: str) -> None:
+        if self._process is not None and not self._stop_reason:
+            self._stop_reason = reason
+            self._set_state(reports.STOPPING)
+            self._process.stop(self.stop_within_s)
 
-def check_lease(timing: failover.Timing) -> None:
+    def _set_state(self, state: str) -> None:
+        if state != self.state:
+            self.state, self._state_since = state, command_supervisor.now()
+
+
+def check_lease(timing: failover.Timing, watchdog: Watchdog | None = None) -> None:
     """Raise BadSettings if `timing` makes the host's lease too short for the command to start.
 
     A single-member cluster does not need this check, because its host's lease never expires.
     """
-    if timing.lease_s <= START_LEASE_MIN_S:
+    # A watchdog must not reduce the stall that the command survives, so it needs its timeout on top of that.
+    needed_s = watchdog.timeout_s + LEASE_MAX_S if watchdog else START_LEASE_MIN_S
+    if timing.lease_s <= needed_s:
         lease_fraction = (timing.lease_s + timing.margin_s) / timing.promise_s
-        enough_s = (START_LEASE_MIN_S + timing.heartbeat_s + timing.margin_s) / lease_fraction
+        enough_s = (needed_s + timing.heartbeat_s + timing.margin_s) / lease_fraction
+        purpose = "for --watchdog" if watchdog else "to run a command"
         raise failover.BadSettings(
-            f"promise_s = {timing.promise_s:g} is too short to run a command (the host's lease would last "
-            f"{timing.lease_s:.2f} s, but must exceed {START_LEASE_MIN_S:g} s); set promise_s to at least "
+            f"promise_s = {timing.promise_s:g} is too short {purpose} (the host's lease would last "
+            f"{timing.lease_s:.2f} s, but must exceed {needed_s:g} s); set promise_s to at least "
             f"{math.ceil(enough_s * 100) / 100:g}"
         )
 
 
-def _lease_deadline(host: failover.Host) -> float:
-    """Return the time at which the host's lease expires, or an earlier time.
-
-    The result is the current time plus the remaining lease, and the clock is read first. If the process stalls
-    between the two reads, the result is too early rather than too late, which is safe.
-    """
-    now = command_supervisor.now()
-    return now + min(host.lease_s, LEASE_MAX_S)
-
-
-async def propose_all(host: failover.Host) -> None:
-    """Propose every incoming request to the Raft log. Validation is left to the state machine."""
-    async for request in host.requests():
-        await request.propose()
-
-
-async def _wait_for_exit(connection: trio.socket.SocketType) -> int | None:
-    """Wait for the supervisor to report the command's exit status, and return that status.
-
-    Returns None if the supervisor exits without reporting a status.
-    """
-    received = b""
-    with suppress(OSError):
-        while data := await connection.recv(4096):
-            received += data
-            for each in received.split(b"\n")[:-1]:
-                if each.startswith(b"ended ") and each != b"ended None":
-                    return int(each.partition(b" ")[2])
-    return None
-
-
-def _describe_status(status: int | None) -> str:
-    if status is None:
-        return "status unknown"
-    return f"signal {-status}" if status < 0 else f"status {status}"
+def _describe_exit(process: CommandProcess) -> str:
+    if process.start_error:
+        return f"could not be started ({process.start_error})"
+    if process.status is None:
+        return "was killed because its supervisor died or was unresponsive"
+    if process.status == 0 and process.has_left_processes:
+        return (
+            "went into the background and was killed, because a command must stay in the foreground "
+            "(for nginx, add -g 'daemon off;')"
+        )
+    return f"exited (signal {-process.status})" if process.status < 0 else f"exited (status {process.status})"

@@ -17,6 +17,7 @@ from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service import command_supervisor
 from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import CommandRunner, check_lease
+from failover.service.coordinator import Coordinator
 from failover.service.http.app_state import AppState
 from failover.service.http.auth import Auth
 from failover.service.http.gate import Gate
@@ -59,11 +60,13 @@ async def run_machine(
     Raises:
         FailoverError: The member failed and cannot continue.
     """
+    runner = make_runner(_command_environment(cluster, local)) if make_runner is not None else None
     # Check that the host's lease is long enough to start the command. Skip the check in a cluster of one computer,
     # where the lease never expires.
-    if make_runner is not None and cluster.group.machines > 1:
-        check_lease(cluster.settings.timing)
-    runner = make_runner(_command_environment(cluster, local)) if make_runner is not None else None
+    if runner is not None and cluster.group.machines > 1:
+        check_lease(cluster.settings.timing, runner.protection.watchdog)
+    if runner is not None:
+        log.info("%s", runner.protection.describe())
     ending = trio.Event()
     bind, port = local.http
     tls = cluster.tls.server_context() if cluster.tls else None
@@ -104,6 +107,7 @@ async def _run_member(
     # can outlive this process until the lease expires, so two copies of the command could run at once. Turn
     # `exit_notice` off if there is a command.
     settings = cluster.settings if runner is None else replace(cluster.settings, exit_notice=False)
+    coordinator = Coordinator(cluster.name, cluster.group.machines, runner)
     async with (
         failover.open_member(
             ServiceMachine(),
@@ -111,12 +115,14 @@ async def _run_member(
             group=cluster.group,
             port=local.port,
             name=local.name,
-            serve=runner.serve if runner is not None else None,
+            serve=coordinator.serve,
+            fitness=coordinator.fitness,
             settings=settings,
         ) as member,
         open_unwrapping_nursery() as nursery,
     ):
-        nursery.start_soon(gate.serve, AppState(member, gate.logs, ending.set))
+        await nursery.start(coordinator.run, member)
+        nursery.start_soon(gate.serve, AppState(member, gate.logs, ending.set, coordinator=coordinator))
         async for event in member.events():
             if isinstance(event, failover.Stopped):
                 nursery.cancel_scope.cancel()
@@ -141,7 +147,7 @@ async def _shut_down(ending: trio.Event, runner: CommandRunner | None, everythin
     """
     await ending.wait()
     if runner is not None:
-        await runner.end()
+        await runner.hold()
     everything.cancel()
 
 

@@ -8,12 +8,15 @@ import sys
 import time
 
 TICK_S = 0.005
+MEMBER = os.environ["FAILOVER_MEMBER"]
+RUN = os.urandom(4).hex()
+"""Identifies this run. Process IDs do not, because each run may have a PID namespace of its own."""
 
 
 def note(file: int, what: str) -> None:
     """Append a line with a single write, so that lines from different processes do not interleave."""
     moment = time.clock_gettime(time.CLOCK_BOOTTIME)
-    os.write(file, f"{moment:.4f} {what} {os.environ['FAILOVER_EPOCH']} {os.getpid()}\n".encode())
+    os.write(file, f"{moment:.4f} {what} {os.environ['FAILOVER_EPOCH']} {MEMBER}-{RUN}-{os.getpid()}\n".encode())
 
 
 def main(path: str, wishes: str) -> None:

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+import psutil
 
 from tests.lab.namespaces import call_inside
 from tests.processes.torture.ground import Ground
@@ -109,12 +110,7 @@ class Machines:
 
     def host(self) -> int:
         """Return the number of the machine whose command wrote the last timestamp."""
-        process = self.notes.read_text().splitlines()[-1].split()[-1]
-        while True:
-            process = Path("/proc", process, "stat").read_text().rpartition(")")[2].split()[1]
-            for number, running in self.running.items():
-                if int(process) == running.pid:
-                    return number
+        return int(self.notes.read_text().splitlines()[-1].split()[-1].split("-")[1])
 
     def end(self) -> None:
         """Terminate all members, as a service manager would, and wait for them to exit."""
@@ -130,6 +126,12 @@ def family(process: int) -> list[int]:
     ask = ["ps", "-o", "pid=", "--ppid", str(process)]
     children = subprocess.run(ask, capture_output=True, text=True, check=False).stdout.split()
     return [process, *(each for child in children for each in family(int(child)))]
+
+
+def command_of(member: int) -> int:
+    """Return the ID of a member's command: the supervisor's child that is not the init of a PID namespace."""
+    (supervisor,) = psutil.Process(member).children()
+    return next(each.pid for each in supervisor.children() if each.cmdline() != supervisor.cmdline())
 
 
 def strike(machines: Machines, fault: str) -> tuple[float, float]:
@@ -150,7 +152,7 @@ def strike(machines: Machines, fault: str) -> tuple[float, float]:
                 with suppress(ProcessLookupError):  # a parent that was signaled earlier may have ended it
                     os.kill(each, signal.SIGTERM)
         case "kill command":
-            os.kill(family(process.pid)[2], signal.SIGKILL)  # member -> supervisor -> command
+            os.kill(command_of(process.pid), signal.SIGKILL)
     again = machines.wait_for_service(began)
     if fault == "stop":
         process.send_signal(signal.SIGCONT)

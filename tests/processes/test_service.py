@@ -2,16 +2,31 @@
 
 from __future__ import annotations
 
+import shutil
+
+import pytest
+
 from tests.lab.namespaces import NoLab
-from tests.processes import service_faults
+from tests.processes import nginx_faults, service_faults
 from tests.processes.torture.ground import check_machine
 
 
-def test_a_command_never_runs_on_two_machines_at_once_and_restarts_after_each_fault(require):
+@pytest.fixture(autouse=True)
+def namespaces(require):
     try:
         check_machine()
     except NoLab as error:
         require(False, f"network namespaces are unavailable: {error}")
+
+
+def test_nginx_never_listens_on_two_machines_when_its_supervisor_fails(require):
+    require(shutil.which("nginx") is not None, "nginx is not installed")
+    faults = ["kill supervisor", "kill member + kill supervisor", "stop member + stop supervisor"]
+    seen = nginx_faults.run(faults, options=["--no-pid-namespace"])
+    assert seen["samples"] and not seen["overlaps"], seen["logs"]
+
+
+def test_a_command_never_runs_on_two_machines_at_once_and_restarts_after_each_fault():
     seen = service_faults.run(list(service_faults.FAULTS), with_stall=False)
     assert not seen["wrong"], "\n".join(seen["wrong"])
     assert seen["moved_while_idle"] == 0

@@ -18,6 +18,7 @@ from failover.machines import DictionaryView, Full, QueueView
 from failover.machines.changes import FULL, Listeners, read_reply, wait_for_index, wait_until
 from failover.machines.coding import Reader
 from failover.machines.tree import Tree
+from failover.service.coordinator import Coordinator
 from failover.service.http.messages import HttpError, Request
 from failover.service.http.shared_barrier import SharedBarrier
 from failover.service.http.shared_writes import SharedWrites
@@ -55,6 +56,8 @@ class AppState:
     """The function that `POST /stop` calls to shut the member down. If None, that endpoint is disabled."""
     clock: Callable[[], float] = field(default_factory=lambda: failover.Surroundings().clock)
     """The clock that the member uses for the timestamps in its status."""
+    coordinator: Coordinator | None = None
+    """Set for `failover run` and `failover member`, and None for a program that calls `serve_http` itself."""
     barrier: SharedBarrier = field(init=False)
     writes: SharedWrites = field(init=False)
     response_counts: Counter[tuple[str, int]] = field(default_factory=Counter)

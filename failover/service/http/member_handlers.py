@@ -1,4 +1,4 @@
-"""HTTP handlers for monitoring and administration: probes, status, log, handover, removal and shutdown."""
+"""HTTP handlers for monitoring and administration: probes, status, log, handover, pause and shutdown."""
 
 from __future__ import annotations
 
@@ -9,20 +9,35 @@ from contextlib import aclosing
 from typing import Any
 
 import failover
+from failover.machines.coding import number
+from failover.machines.dictionary_machine import Command
+from failover.service.coordinator import PAUSED, Coordinator
+from failover.service.health import assess
 from failover.service.http.app_state import RETRY_AFTER, AppState
 from failover.service.http.messages import TEXT, HttpError, Request, Response, Stream, json_response
 from failover.service.log_stream import LEVELS
+from failover.service.state import TOPICS
 
 
 async def is_host(app: AppState, _: Request, path: str) -> Response:
-    """Handle `GET /host`: respond with 200 on the host and 503 on other members."""
-    return _ok("host") if app.member.is_host else _unavailable("this member is not the host")
+    """Handle `GET /host`: respond with 200 on the host while its command, if any, runs and passes its checks."""
+    if not app.member.is_host:
+        return _unavailable("this member is not the host")
+    if app.coordinator is not None and not assess(app.coordinator, app.member.status()).is_up:
+        return _unavailable(
+            f"this member is the host, but its command's state is: {app.coordinator.own_report().state}"
+        )
+    return _ok("host")
 
 
 async def is_ready(app: AppState, _: Request, path: str) -> Response:
-    """Handle `GET /ready`: respond with 200 if this member knows of a host, and 503 otherwise."""
+    """Handle `GET /ready`: respond with 200 if this member knows of a host, and has caught up with the cluster."""
     app.member.check_open()
-    return _ok("ready") if app.member.status().host is not None else _unavailable("no host is known")
+    if app.member.status().host is None:
+        return _unavailable("no host is known")
+    if app.coordinator is not None and not app.coordinator.is_ready:
+        return _unavailable("this machine is still catching up or waiting for its vote")
+    return _ok("ready")
 
 
 async def is_live(app: AppState, _: Request, path: str) -> Response:
@@ -32,11 +47,17 @@ async def is_live(app: AppState, _: Request, path: str) -> Response:
 
 
 async def status(app: AppState, _: Request, path: str) -> Response:
-    """Handle `GET /status`: return `Member.status()` as JSON."""
+    """Handle `GET /status`: return `Member.status()` as JSON, along with the state of the service."""
     now = app.clock()
     report = app.member.status()
     timeline = [{"ago_s": now - change.at, "event": to_json_value(change.event)} for change in report.timeline]
-    return json_response(to_json_value(report) | {"timeline": timeline})
+    body = to_json_value(report) | {"timeline": timeline}
+    if (coordinator := app.coordinator) is not None:
+        body["service"] = to_json_value(assess(coordinator, report))
+        for member, row in zip(report.members, body["members"], strict=True):
+            row["command"] = to_json_value(coordinator.report_of(member.member) if member.is_connected else None)
+            row["down_s"] = None if member.is_connected else coordinator.down_s(member.member)
+    return json_response(body)
 
 
 async def hand_over(app: AppState, request: Request, _: str) -> Response:
@@ -45,8 +66,36 @@ async def hand_over(app: AppState, request: Request, _: str) -> Response:
     The optional query parameter `to` names the new host.
     """
     to = request.query.get("to")
-    await app.member.hand_over(_find_member(app, to) if to else None)
+    await (app.coordinator or app.member).hand_over(_find_member(app, to) if to else None)
     return json_response({"success": True}, 202)
+
+
+async def restart(app: AppState, _: Request, path: str) -> Response:
+    """Handle `POST /restart`: restart the command on the host, without a hand-over."""
+    await _coordinator(app).restart()
+    return json_response({"success": True}, 202)
+
+
+async def pause(app: AppState, _: Request, path: str) -> Response:
+    """Handle `POST /pause`: leave a running command alone, and start no command until `POST /resume`."""
+    return await _set_paused(app, b"")
+
+
+async def resume(app: AppState, _: Request, path: str) -> Response:
+    """Handle `POST /resume`: end a pause."""
+    return await _set_paused(app, None)
+
+
+async def _set_paused(app: AppState, value: bytes | None) -> Response:
+    _coordinator(app)
+    await app.write(number(TOPICS, 1) + Command((), ((PAUSED.encode(), value),)).encode())
+    return json_response({"success": True})
+
+
+def _coordinator(app: AppState) -> Coordinator:
+    if app.coordinator is None:
+        raise HttpError(409, "this member was not started with `failover run` or `failover member`")
+    return app.coordinator
 
 
 async def remove(app: AppState, _: Request, path: str) -> Response:

@@ -9,8 +9,12 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.exposition import CONTENT_TYPE_LATEST
 from prometheus_client.registry import Collector
 
+import failover
+from failover.service.coordinator import Coordinator
+from failover.service.health import assess
 from failover.service.http.app_state import AppState
 from failover.service.http.messages import Request, Response
+from failover.service.reports import STATES
 
 
 async def metrics(app: AppState, _: Request, path: str) -> Response:
@@ -37,6 +41,7 @@ class _MemberCollector(Collector):
             "members": ("Number of members in the cluster", len(status.members)),
             "members_connected": ("Number of reachable members", sum(m.is_connected for m in status.members)),
             "is_disk_troubled": ("1 while writes to storage are failing", bool(status.storage_error)),
+            "other_cluster": ("1 if a second cluster uses the same cluster file", bool(status.other_cluster)),
             "keys": ("Number of keys in the dictionary", len(view.dictionary)),
             "messages_waiting": ("Number of queued messages waiting for a consumer", view.queue.ready_count),
             "messages_held": ("Number of messages being processed by a consumer", view.queue.held_count),
@@ -47,12 +52,20 @@ class _MemberCollector(Collector):
         description = "Number of members that can fail at once without losing the quorum"
         yield GaugeMetricFamily("failover_failures_survived", description, status.failures_survived)
         trips = GaugeMetricFamily(
-            "failover_round_trip_seconds", "Round-trip time to each member", labels=("member",)
+            "failover_round_trip_seconds", "Round-trip time to each member", labels=("member", "id")
         )
         for member in status.members:
             if member.round_trip_ms is not None:
-                trips.add_metric((member.name,), member.round_trip_ms / 1_000)
+                trips.add_metric((member.name, member.member.hex()), member.round_trip_ms / 1_000)
         yield trips
+        connected = GaugeMetricFamily(
+            "failover_member_up", "1 if the member is reachable", labels=("member", "id")
+        )
+        for member in status.members:
+            connected.add_metric((member.name, member.member.hex()), member.is_connected)
+        yield connected
+        if app.coordinator is not None:
+            yield from _service_metrics(app.coordinator, status)
         dropped = CounterMetricFamily(
             "failover_dropped", "Dropped packets and messages, by reason", labels=("reason",)
         )
@@ -63,3 +76,28 @@ class _MemberCollector(Collector):
         for (method, code), count in app.response_counts.items():
             answers.add_metric((method, str(code)), count)
         yield answers
+
+
+def _service_metrics(coordinator: Coordinator, status: failover.Status) -> Iterable[Metric]:
+    health, report = assess(coordinator, status), coordinator.own_report()
+    gauges = {
+        "service_up": ("1 if the host's command runs and passes its health checks", health.is_up),
+        "service_paused": ("1 while the service is paused for maintenance", health.is_paused),
+        "service_warnings": ("Number of warnings that `failover status` shows", len(health.warnings)),
+    }
+    for name, (description, value) in gauges.items():
+        yield GaugeMetricFamily(f"failover_{name}", description, float(value))
+    states = GaugeMetricFamily(
+        "failover_command_state", "1 for the state of this machine's command", labels=("state",)
+    )
+    for state in STATES:
+        states.add_metric((state,), state == report.state)
+    yield states
+    yield CounterMetricFamily(
+        "failover_command_restarts", "Unplanned exits of this machine's command", report.restarts
+    )
+    if report.check_ago_s is not None:
+        yield GaugeMetricFamily(
+            "failover_check_passed", "1 if the last health check passed", not report.check_error
+        )
+        yield GaugeMetricFamily("failover_check_age_seconds", "Age of the last health check", report.check_ago_s)

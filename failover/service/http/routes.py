@@ -42,6 +42,7 @@ _STATUS = json_body(
     applied_index=INTEGER,
     members=array_of(object_of(member=STRING, name=STRING, kind=STRING, is_host=BOOLEAN, is_connected=BOOLEAN)),
 )
+_NO_COMMANDS = {409: "This member was not started with `failover run` or `failover member`"}
 _NO_SUCH_MEMBER = "No member, or more than one, has this name or ID"
 
 _MEMBER_ROUTES = (
@@ -49,15 +50,15 @@ _MEMBER_ROUTES = (
         "GET",
         "/host",
         member.is_host,
-        "Return 200 on the host and 503 on other members",
+        "Return 200 on the host while its command runs and passes its health checks, and 503 otherwise",
         Access.ANYBODY,
-        responses={200: text_body("This member is the host"), 503: text_body("This member is not the host")},
+        responses={200: text_body("The service runs here"), 503: text_body("The service does not run here")},
     ),
     Route(
         "GET",
         "/ready",
         member.is_ready,
-        "Return 200 if this member knows which member is the host, and 503 otherwise",
+        "Return 200 once this member has caught up and has its vote, as long as it knows of a host",
         Access.ANYBODY,
         responses={200: text_body("This member is ready"), 503: text_body("This member is not ready")},
     ),
@@ -115,6 +116,24 @@ _ADMINISTRATION_ROUTES = (
         parameters=(Parameter("path", "id", "The member's name or ID", example="ID"),),
         errors={404: _NO_SUCH_MEMBER, 409: "The host refused the removal"},
     ),
+    Route(
+        "POST",
+        "/restart",
+        member.restart,
+        "Restart the command on the host",
+        Access.PROVEN,
+        responses={202: SUCCESS},
+        errors=_NO_COMMANDS,
+    ),
+    Route(
+        "POST",
+        "/pause",
+        member.pause,
+        "Stop starting, restarting and failing over the command, for maintenance",
+        Access.PROVEN,
+        errors=_NO_COMMANDS,
+    ),
+    Route("POST", "/resume", member.resume, "End a pause", Access.PROVEN, errors=_NO_COMMANDS),
     Route(
         "POST",
         "/stop",

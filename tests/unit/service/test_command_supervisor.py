@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from failover.service import command_supervisor
+from failover.service.protection import supervisor_command
 from tests.waiting import DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only on Linux can the supervisor kill daemons")
@@ -39,9 +40,8 @@ class Guarded:
         self.file, self.line = folder / "daemon", ours.makefile("rw")
         self._socket = ours
         command = [sys.executable, "-c", LEAVES_A_DAEMON, str(self.file), str(lives_s)]
-        path = command_supervisor.__file__
         with its:
-            guard = [sys.executable, "-I", "-S", path, str(its.fileno()), str(command_supervisor.now() + 600)]
+            guard = supervisor_command(its.fileno(), command_supervisor.now() + 600, has_namespace=False)
             self.process = subprocess.Popen([*guard, *command], pass_fds=[its.fileno()])
         self.daemon = int(wait_for(lambda: self.file.exists() and self.file.read_text(), "the daemon to start"))
 
@@ -87,7 +87,7 @@ import os, select, signal, socket, sys
 sys.path.append(sys.argv[1])
 import command_supervisor
 
-clock, first_sent, killpg = [0.0], {}, os.killpg
+clock, first_sent, kill = [0.0], {}, os.kill
 
 def wait(readers, writers, errors, timeout):
     clock[0] += timeout
@@ -96,11 +96,12 @@ def wait(readers, writers, errors, timeout):
 def record(group, number):
     first_sent.setdefault(number, clock[0])
     if number == signal.SIGKILL:  # as if the command ignored SIGTERM
-        killpg(group, number)
+        kill(group, number)
 
-command_supervisor.now, select.select, os.killpg = lambda: clock[0], wait, record
+command_supervisor.now, select.select, os.kill = lambda: clock[0], wait, record
+command_supervisor.KernelTimer.set = lambda timer, at: None  # it runs on the real clock
 ours, theirs = socket.socketpair()
-command_supervisor.Supervisor(ours, 5.0, ["sleep", "600"]).run()
+command_supervisor.Supervisor(ours, 5.0, has_namespace=False, watchdog=-1).run(["sleep", "600"])
 print(first_sent[signal.SIGTERM], first_sent[signal.SIGKILL])
 """
 
@@ -122,3 +123,25 @@ def test_the_daemon_is_killed_when_the_command_exits_by_itself(tmp_path):
     assert guarded.has_left_nothing()
     assert guarded.line.readlines()[-1] == "ended 0\n"
     guarded.close()
+
+
+def test_a_server_behind_a_shell_script_gets_the_whole_grace_period(tmp_path):
+    server = f"""
+import os, signal, time
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+parent = os.getppid()
+print(flush=True)
+signal.sigwait([signal.SIGTERM])
+while os.getppid() == parent:  # outlive the script
+    time.sleep(0.01)
+time.sleep(0.2)  # several of the supervisor's polls
+open({str(tmp_path / "saved")!r}, "w").close()
+"""
+    ours, theirs = socket.socketpair()
+    prefix = supervisor_command(theirs.fileno(), command_supervisor.now() + 600, has_namespace=False)
+    command = [*prefix, "sh", "-c", '"$0" -c "$1"; true', sys.executable, server]
+    with ours, theirs, subprocess.Popen(command, pass_fds=[theirs.fileno()], stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
+        ours.sendall(b"stop 600\n")
+        process.wait(DEADLINE_S)
+    assert (tmp_path / "saved").exists()
