@@ -197,10 +197,11 @@ async def test_a_custom_fitness_is_used_unchanged_and_invalid_values_count_as_ze
 @pytest.mark.trio(run=in_virtual_time)
 async def test_a_custom_fitness_of_none_selects_the_measured_score(caplog):
     measured, hints, scores = [], [], [1, None, 1]
+    looks = [Computer(0, 0), Computer(0, 3)]
     with trio.move_on_after(10):
-        await watch(measured).run()
+        await watch(measured, looks=looks).run()
     with trio.move_on_after(30):
-        await watch(hints, own=lambda: scores.pop(0) if scores else None).run()
+        await watch(hints, own=lambda: scores.pop(0) if scores else None, looks=looks).run()
     assert hints[:3] == [1, 1, measured[0]]
     assert not caplog.records
 
