@@ -125,6 +125,9 @@ def recover(file: Path, at: str | None, yes: bool, accept_loss: bool) -> None:
     name, lost = plan["name"], plan["entries_lost"]
     if plan["has_host"]:
         raise click.ClickException("the cluster has a host, so there is nothing to recover")
+    if plan["ahead"] and not accept_loss:
+        ahead = " and ".join(plan["ahead"])
+        raise click.ClickException(f"{ahead} received later writes; recover there, or pass --accept-loss")
     if lost and not accept_loss:
         raise click.ClickException(
             f"{name} lacks {lost} committed log entries; recover on another machine, or pass --accept-loss"

@@ -83,6 +83,7 @@ class GroupAnnouncer:
             return
         if (theirs.cluster, theirs.generation) == (self._cluster, parts.engine.generation):
             self._conflicts.pop(theirs.member, None)
+            parts.generations.record_log_end(theirs.member, theirs.last_term, theirs.last_index, now)
             if parts.engine.is_connected(theirs.member):
                 return
         else:
@@ -123,7 +124,7 @@ class GroupAnnouncer:
 
     def _announcement(self, *, is_reply: bool) -> Announcement:
         parts = self._components
-        info = parts.own_address.info()
+        info, core = parts.own_address.info(), parts.engine.with_core(Core.status)
         return Announcement(
             cluster=self._cluster,
             generation=parts.engine.generation,
@@ -131,7 +132,8 @@ class GroupAnnouncer:
             name=info.name,
             addresses=tuple(map(str, info.parsed_addresses()))[:ADDRESSES_MAX],
             secrets_version=self._secrets[0].version,
-            last_index=self._last_index,
+            last_index=core.last_index,
+            last_term=core.last_term,
             is_reply=is_reply,
         )
 

@@ -202,6 +202,10 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
 def members_of(components: Components, view: CoreView, core: CoreStatus) -> tuple[MemberStatus, ...]:
     """Return the status of each active member, as this member sees it."""
     active = components.context.active_members()
+    if components.startup.is_group and view.leader is None:
+        # After a restart, the log is not applied until there is a host. That is exactly when an administrator
+        # needs to see which machines are missing, so take their names from the stored log.
+        active = {member: components.directory.info(member) for member in view.members} | active
     links, reachable = components.engine.with_peers(Peers.links), components.links.reachable(active)
     return tuple(
         MemberStatus(

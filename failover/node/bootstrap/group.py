@@ -176,6 +176,8 @@ class Announcement:
     """The newest version of the cluster's secrets that the sender has."""
     last_index: int
     """The index of the last entry in the sender's log."""
+    last_term: int
+    """The term of that entry."""
     is_reply: bool
     """Whether this message answers another announcement. A reply is never answered."""
 

@@ -70,6 +70,8 @@ from failover.state.log_records import RECORDS, TERMS_MAX, Ancestor, Caller, New
 log = logging.getLogger("failover")
 
 ANNOUNCE_INTERVAL_S = 1.0
+LOG_END_EXPIRY_S = 5.0
+"""A member that has not announced the end of its log for this many seconds no longer counts as a survivor."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +97,10 @@ class Loss:
     left_behind: tuple[MemberId, ...]
     """The members that stay in the old generation (branch of the cluster's history). Each of them may rejoin
     later.
+    """
+    ahead: tuple[MemberId, ...] = ()
+    """The members that are still running and have a more up-to-date log, so that less would be lost if one of them
+    continued instead. Only the members of a `Group` exchange this information.
     """
 
     @property
@@ -157,8 +163,15 @@ class Generations:
         this member's. Only current and former members are included.
         """
         self._is_leaving = False
+        self._log_ends: dict[MemberId, tuple[tuple[int, int], float]] = {}
+        """The term and index of each peer's last log entry, with the time at which the peer announced them."""
 
     # --- forced recovery ---
+
+    def record_log_end(self, member: MemberId, term: int, index: int, now: float) -> None:
+        """Remember the last log entry that a member of this generation has announced, for `Loss.ahead`."""
+        self._log_ends = {peer: end for peer, end in self._log_ends.items() if now - end[1] < LOG_END_EXPIRY_S}
+        self._log_ends[member] = (term, index), now
 
     def loss(self) -> Loss:
         """Return the entries and members that this member would give up if it continued alone now."""
@@ -170,8 +183,15 @@ class Generations:
         records = self._replica.kinds.records_of(log.between(core.applied_index, log.last_index))
         kept = {_key(caller) for record in records if (caller := getattr(record, "caller", None))}
         unseen = self._requests.unseen(lambda caller: is_new(caller) and _key(caller) not in kept)
-        committed = max(log.last_index, core.status(now).leader_commit_index)
-        return Loss(log.last_index, committed, unseen, tuple(sorted(others)))
+        status = core.status(now)
+        committed = max(log.last_index, status.leader_commit_index)
+        # Logs are compared as in an election: a longer log can still be the older one.
+        ahead = [
+            peer
+            for peer, (end, announced_at) in self._log_ends.items()
+            if end > (status.last_term, status.last_index) and now - announced_at < LOG_END_EXPIRY_S
+        ]
+        return Loss(log.last_index, committed, unseen, tuple(sorted(others)), tuple(sorted(ahead)))
 
     def begin(self, *, accept_loss: bool) -> Loss:
         """Start a new generation (branch of the cluster's history) with this member as the only voter.

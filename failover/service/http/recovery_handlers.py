@@ -34,7 +34,11 @@ async def preview_recovery(app: AppState, _: Request, path: str) -> Response:
 
 async def recover(app: AppState, request: Request, _: str) -> Response:
     """Handle `POST /recover`: make this member the only member and the host, after the quorum was lost."""
-    accept_loss = request.query.get("accept_loss", "false") in ("", "true")
+    accept_loss = request.flag("accept_loss")
+    if not accept_loss and app.member.status().host is None and (ahead := _names_ahead(app, app.member.loss())):
+        raise HttpError(
+            409, f"{' and '.join(ahead)} received later writes; recover there, or pass accept_loss=true"
+        )
     try:
         return _describe(app, await app.member.continue_alone(accept_loss=accept_loss))
     except failover.LossNotAccepted:
@@ -44,6 +48,11 @@ async def recover(app: AppState, request: Request, _: str) -> Response:
         ) from None
     except failover.Refused as error:
         raise HttpError(409, str(error).replace("wait for QuorumLost", "try again in a few seconds")) from None
+
+
+def _names_ahead(app: AppState, loss: failover.Loss) -> list[str]:
+    names = {each.member: each.name for each in app.member.status().members}
+    return sorted(names.get(member, member.hex()[:8]) for member in loss.ahead)
 
 
 def _describe(app: AppState, loss: failover.Loss) -> Response:
@@ -56,5 +65,6 @@ def _describe(app: AppState, loss: failover.Loss) -> Response:
             "last_log_index": loss.held,
             "entries_lost": loss.entries,
             "left_behind": [member.hex() for member in loss.left_behind],
+            "ahead": _names_ahead(app, loss),
         }
     )

@@ -155,6 +155,7 @@ _RECOVERY = json_body(
     last_log_index=INTEGER,
     entries_lost=INTEGER,
     left_behind=array_of(STRING),
+    ahead=array_of(STRING),
 )
 
 _RECOVERY_ROUTES = (

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -14,6 +15,8 @@ import failover
 from failover.net.addresses import Address
 from failover.net.secrets import SECRETS_MAX
 from failover.node import group_members
+from failover.service.http import recovery_handlers
+from failover.service.http.messages import HttpError
 from tests.tiers import by_tier
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -133,6 +136,14 @@ async def test_a_lone_member_of_a_group_is_not_advised_to_get_a_ticket(world, ca
     assert "ticket" not in caplog.text
 
 
+async def test_a_member_that_restarts_without_a_quorum_lists_the_missing_machines(world):
+    machines = await started(world)
+    await crash(machines, 0, 1, 2)
+    await machines.start(0)
+    listed = {each.name: each.is_connected for each in machines.running[0].member.status().members}
+    assert listed == {"machine 0": True, "machine 1": False, "machine 2": False}
+
+
 async def test_a_failed_join_does_not_advise_a_ticket(world, monkeypatch):
     machines = await started(world)
     await crash(machines, 0)
@@ -185,6 +196,25 @@ async def test_the_epoch_after_recovery_exceeds_epochs_that_the_survivor_never_s
     survivor = machines.running[0]
     await recover(survivor)
     assert survivor.member.epoch.term > highest
+
+
+async def test_recovery_is_refused_while_another_survivor_has_later_writes(world):
+    machines = await started(world, 5)
+    await crash(machines, 0)
+    await machines.running[1].member.request(b"acknowledged")
+    await until(lambda: b"acknowledged" in machines.running[1].member.state)
+    await crash(machines, 2, 3, 4)
+    await machines.start(0)
+    behind, ahead = machines.running[0], machines.running[1]
+    await until(lambda: behind.events(failover.QuorumLost) and ahead.events(failover.QuorumLost))
+    await until(lambda: behind.member.loss().ahead == (ahead.member.id,))
+    assert ahead.member.loss().ahead == ()
+    without_flags = SimpleNamespace(flag=lambda _: False)
+    with pytest.raises(HttpError, match="machine 1 received later writes"):
+        await recovery_handlers.recover(SimpleNamespace(member=behind.member), without_flags, "")
+
+    await crash(machines, 1)
+    await until(lambda: not behind.member.loss().ahead)
 
 
 async def test_a_majority_that_returns_after_a_recovery_is_reported_as_another_cluster(world):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import stat
 import sys
 from contextlib import nullcontext
@@ -158,21 +159,22 @@ def test_an_interrupted_download_leaves_the_previous_backup_intact(run, tmp_path
 
 
 @pytest.mark.parametrize(
-    ("lost", "arguments", "typed", "posted"),
+    ("loss", "arguments", "typed", "posted"),
     [
-        (0, (), "\n", []),
-        (0, (), "y\n", ["/recover"]),
-        (2, ("--yes",), None, []),
-        (2, ("--yes", "--accept-loss"), None, ["/recover?accept_loss=true"]),
+        ({}, (), "\n", []),
+        ({}, (), "y\n", ["/recover"]),
+        ({"entries_lost": 2}, ("--yes",), None, []),
+        ({"ahead": ["ben"]}, ("--yes",), None, []),
+        ({"entries_lost": 2, "ahead": ["ben"]}, ("--yes", "--accept-loss"), None, ["/recover?accept_loss=true"]),
     ],
 )
-def test_recover_acts_only_after_the_risk_is_confirmed(run, monkeypatch, lost, arguments, typed, posted):
+def test_recover_acts_only_after_the_risk_is_confirmed(run, monkeypatch, loss, arguments, typed, posted):
     posts = []
 
     def fetch(method, path, body=None):
         posts.extend([path] if method == "POST" else [])
-        plan = '{"name": "ann", "has_host": %s, "last_log_index": 9, "entries_lost": %d, "left_behind": []}'
-        return plan % ("true" if posts else "false", lost)
+        plan = {"name": "ann", "last_log_index": 9, "entries_lost": 0, "left_behind": [], "ahead": []}
+        return json.dumps(plan | loss | {"has_host": bool(posts)})
 
     monkeypatch.setattr(recovery, "Client", lambda *_, **__: SimpleNamespace(fetch=fetch))
     result = run("recover", *arguments, typed=typed)
