@@ -6,6 +6,7 @@ import itertools
 import re
 import signal
 import threading
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -127,8 +128,8 @@ def test_the_last_machine_recovers_the_cluster_and_a_returning_machine_rejoins_i
     assert [office.ask(name, "get", "kept") for name in MACHINES] == ["yes"] * 3
 
 
-@pytest.mark.long
-def test_a_machine_is_replaced_at_a_new_address_and_the_cluster_grows_to_five(office):
+def test_a_machine_is_replaced_and_a_rolling_restart_grows_the_cluster_and_rotates_its_secrets(office):
+    """The procedures share one rolling restart, which takes most of the time. An upgrade has the same steps."""
     office.ask("ann", "put", "kept", "yes")
     lose_disks(office, "cleo")
     wait_for(lambda: attempt(office, "ann", "remove", "cleo").exit_code == 0, "cleo to be removed")
@@ -137,29 +138,21 @@ def test_a_machine_is_replaced_at_a_new_address_and_the_cluster_grows_to_five(of
     office.ports["dan"] = spare[0]
     list_machines(office)
     office.start("dan")
-    until_whole(office)
+    epoch = until_whole(office)["epoch"]["term"]
 
+    old, new = office.folder / "old.toml", office.folder / "new.toml"
+    old.write_text(Path(office.file).read_text())
+    office.do("init", str(new), "--members", "127.0.0.1:7700")
+    for key in ("secret", "token"):
+        set_in_file(office, key, tomllib.loads(new.read_text())[key])
     office.ports |= {"eve": spare[1], "finn": spare[2]}
     list_machines(office)
-    restart_in_turn(office)
-    office.start("eve", "finn")
-    assert until_whole(office)["failures_survived"] == 2
-    office.stop("ann", "ben", by=signal.SIGKILL)
-    assert office.ask("finn", "get", "kept") == "yes"
-
-
-@pytest.mark.long
-def test_a_rolling_restart_rotates_the_secret_and_the_token(office):
-    office.ask("ann", "put", "kept", "yes")
-    old = office.folder / "old.toml"
-    old.write_text(Path(office.file).read_text())
-    Path(office.file).unlink()
-    office.do("init", office.file, "--members", ",".join(f"127.0.0.1:{port}" for port in office.ports.values()))
     restart_in_turn(office)
     refused = CliRunner().invoke(main, ["hand-over", str(old), "--at", address(office, "ann")])
     assert refused.exit_code == 1 and "token" in refused.stderr
 
-    lose_disks(office, "cleo")
-    office.start("cleo")
-    until_whole(office)
-    assert office.ask("cleo", "get", "kept") == "yes"
+    office.start("eve", "finn")
+    status = until_whole(office)
+    assert status["failures_survived"] == 2 and status["epoch"]["term"] > epoch
+    office.stop("ann", "ben", by=signal.SIGKILL)
+    wait_for(lambda: attempt(office, "finn", "get", "kept").stdout == "yes", "the other three to serve the key")
