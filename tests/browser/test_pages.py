@@ -25,8 +25,12 @@ def page(browser, service):
 def test_the_page_shows_the_host_and_its_likely_successor(page):
     for name in ("ann", "ben", "cleo"):
         assert name in page.text("#members")
-    page.until_text("#members", "first, fitness")
-    assert "reported by ben" in page.text("#detail")
+    page.until_text("#members", "next host")
+    assert page.run(
+        "return [...document.querySelectorAll('#members td:first-child b')].map((b) => b.innerText)"
+    ) == ["ann", "ben", "cleo"]
+    assert not page.run("return document.querySelector('#command').checkVisibility()")
+    assert "as seen by ben" in page.text("#detail")
     assert TOKEN not in page.run("return location.href")
 
 
@@ -37,7 +41,7 @@ def test_a_written_entry_is_displayed_and_its_html_is_escaped(page):
     page.until_text("#arrivals", "✓ ben")
     page.until_text("#entries", SHOUT)
     assert "<i>key</i>" in page.text("#entries")
-    assert page.run("return document.querySelectorAll('#entries img, #entries b, #entries i').length") == 0
+    assert page.run("return document.querySelectorAll('#entries img, #entries code b, #entries i').length") == 0
 
 
 def test_the_make_host_button_transfers_leadership(page):
@@ -64,7 +68,7 @@ def test_the_monitor_page_shows_all_members_and_can_stop_and_restart_one(browser
     browser.open("about:blank")
     browser.look_like(1280, 900)
     browser.open(f"{urls['all']}/#token={TOKEN}")
-    browser.until_text("#detail", "3 of 3 members connected")
+    browser.until_text("#detail", "3 of 3 machines online")
     browser.type("[name=key]", "everywhere")
     browser.click("Write")
     for name in ("ann", "ben", "cleo"):
@@ -74,12 +78,12 @@ def test_the_monitor_page_shows_all_members_and_can_stop_and_restart_one(browser
     browser.click("Stop", "#sure-dialog")
     browser.until_text("#message", f"Stopping {host}")
     browser.until("a new host", lambda: browser.text("#headline").split()[0] not in (host, "No"))
-    browser.until_text("#members .away", host)
+    browser.until_text("#members .down", host)
     browser.type("[name=key]", "meanwhile")
     browser.click("Write")
-    browser.until_text("#arrivals", "committed by a majority")
-    browser.click("Start", "#members .away")
-    browser.until_text("#detail", "3 of 3 members connected")
+    browser.until_text("#arrivals", "saved in")
+    browser.click("Start", "#members .down")
+    browser.until_text("#detail", "3 of 3 machines online")
     browser.complaints()  # discard the errors from polling the stopped member
 
 

@@ -6,15 +6,20 @@ const STATUS_TIMEOUT_MS = 3000;
 const REQUEST_TIMEOUT_MS = 15000;
 const ENTRIES_MAX = 50;
 const LINES_MAX = 1000;
+const VALUE_LENGTH_MAX = 300;
+const MESSAGE_MS = 8000;
+const WAITING = "this machine is waiting to join the cluster"; // the start of the error in http/gate.py
 
 // The URL prefix of each member. A single empty string means the member that served this page.
 const bases = document.documentElement.dataset.members.split(" ");
 const find = (selector) => document.querySelector(selector);
 const statuses = new Map(bases.map((base) => [base, null])); // each member's status, or null if unreachable
+const waiting = new Map(); // the reason of each machine that responds, but has not joined the cluster yet
 const ids = new Map(); // the ID of the member that last responded at each URL prefix
 const canStart = "starts" in document.documentElement.dataset;
 let token = sessionStorage.getItem("token") ?? "";
 let refusedToken = null;
+let shownAt = null; // when the displayed status was last confirmed
 
 // --- HTTP requests ---
 
@@ -27,9 +32,14 @@ async function request(base, path, options = {}) {
   throw Object.assign(new Error(text), { status: response.status });
 }
 
-async function follow(base, path, signal, onEvents) { // reads server-sent events until the stream ends
+// Reads server-sent events until the stream ends. Events that arrive while `onOpen` runs are delivered afterward.
+async function follow(base, path, signal, onEvents, onOpen = () => {}) {
+  const stream = new AbortController();
+  const abort = () => stream.abort();
+  signal.addEventListener("abort", abort);
   try {
-    const response = await request(base, path, { signal });
+    const response = await request(base, path, { signal: stream.signal });
+    await onOpen();
     let rest = "";
     for await (const chunk of chunks(response.body.pipeThrough(new TextDecoderStream()))) {
       const events = (rest + chunk).split("\n\n");
@@ -38,6 +48,9 @@ async function follow(base, path, signal, onEvents) { // reads server-sent event
     }
   } catch {
     // The member disconnected or the request was aborted. The caller decides whether to retry.
+  } finally {
+    signal.removeEventListener("abort", abort);
+    abort();
   }
 }
 
@@ -45,8 +58,6 @@ async function* chunks(stream) { // not every browser supports async iteration o
   const reader = stream.getReader();
   for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
 }
-
-const reachableBase = () => bases.find((base) => statuses.get(base)) ?? bases[0];
 
 const pause = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 
@@ -62,23 +73,51 @@ const clock = (date) => date.toLocaleTimeString([], { hour12: false });
 const whole = (number) => Math.round(number).toLocaleString("en");
 const milliseconds = (value) => `${value < 10 ? value.toFixed(1) : whole(value)} ms`;
 
-function button(text, act) {
-  const element = make("button", text, { type: "button" });
+const sentence = (text) => text && text[0].toUpperCase() + text.slice(1);
+const count = (number, noun) => `${whole(number)} ${noun}${number === 1 ? "" : "s"}`;
+
+function duration(seconds) {
+  const [unit, size] = [["d", 86400], ["h", 3600], ["min", 60]].find((each) => seconds >= 2 * each[1]) ?? ["s", 1];
+  return `${Math.floor(seconds / size)}\u00a0${unit}`;
+}
+
+// `target` identifies what the button acts on, so that `update` never keeps a button with an outdated action.
+function button(text, target, act, className = "") {
+  const element = make("button", text, { type: "button", className, value: target });
   element.addEventListener("click", act);
   return element;
 }
 
-// --- members ---
+// Replaces the children of `parent`, but keeps those that have not changed. Replacing everything once per second
+// would drop the keyboard focus, the text selection and any click in progress.
+function update(parent, children) {
+  const old = [...parent.childNodes];
+  old.slice(children.length).forEach((node) => node.remove());
+  children.forEach((child, at) => {
+    const node = old[at];
+    if (node?.isEqualNode(child)) return;
+    if (!node) parent.append(child);
+    else if (child.tagName === "BUTTON" || !node.cloneNode().isEqualNode(child.cloneNode())) node.replaceWith(child);
+    else update(node, [...child.childNodes]);
+  });
+}
+
+const setText = (selector, text) => update(find(selector), text ? [document.createTextNode(text)] : []);
+
+// --- the service ---
 
 async function pollStatus(base) {
   try {
     const response = await request(base, "/status", { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
     const status = await response.json();
     statuses.set(base, status);
+    waiting.delete(base);
     ids.set(base, status.member);
     find("#log-choice").elements.member.options[bases.indexOf(base)].textContent = status.name;
   } catch (error) {
     statuses.set(base, null);
+    if (error.message?.startsWith(WAITING)) waiting.set(base, error.message.slice(WAITING.length + 2));
+    else waiting.delete(base);
     if (error.status === 401 && refusedToken !== token) { // prompt only once per rejected token
       refusedToken = token;
       askForToken();
@@ -87,87 +126,217 @@ async function pollStatus(base) {
   show();
 }
 
+const knownStatuses = () => [...statuses.values()].filter(Boolean);
+
 function bestStatus() { // prefer the host's status, which has the best information about the others
-  const known = [...statuses.values()].filter(Boolean);
-  return known.find((status) => status.epoch) ?? known.sort((a, b) => b.term - a.term)[0];
+  const known = knownStatuses().sort((a, b) => b.term - a.term);
+  return known.find((status) => status.epoch) ?? known[0];
 }
 
+// Only `failover run` and `failover member` report `service`, and each member's `command` and `down_s`. These
+// fields are missing if the member is embedded in a Python program or runs an earlier release.
 function show() {
   const status = bestStatus();
-  const headline = find("#headline");
+  document.body.classList.toggle("outdated", !status);
+  find("main").hidden = !status && (shownAt === null || waiting.size > 0);
   if (!status) {
-    const silence = bases.length > 1 ? "No member is responding" : "The member is not responding";
-    headline.textContent = refusedToken === token ? "Token required" : silence;
-    headline.className = "bad";
+    showOutage();
     return;
   }
-  const host = status.members.find((member) => member.is_host);
-  const connected = status.members.filter((member) => !isUnreachable(status, member)).length;
+  shownAt = new Date();
+  const members = [...status.members].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  const host = members.find((member) => member.is_host && member.is_connected);
+  const otherCluster = knownStatuses().find((each) => each.other_cluster)?.other_cluster ?? "";
+  const warnings = warningsOf(status, members);
+  showBanners(otherCluster, status.service?.is_paused, warnings);
+
+  const isUp = status.service?.is_up ?? Boolean(host);
+  const needsAttention = warnings.length > 0 || status.service?.is_paused;
+  showHeadline(!isUp || otherCluster ? "bad" : needsAttention ? "warn" : "good", ...headlineOf(status, host));
+  const online = members.filter((member) => !isDown(status, member)).length;
   const spare = status.failures_survived;
-  headline.textContent = host ? `${host.name} hosts the cluster` : "No host: writes are unavailable";
-  headline.className = !host ? "bad" : connected < status.members.length || spare === 0 ? "warn" : "good";
-  document.title = headline.textContent;
-  find("#detail").textContent = [
-    status.epoch ? `${connected} of ${status.members.length} members connected` : `${status.members.length} members`,
-    ...(spare === null ? [] : [spare > 0 ? `voter failures tolerated: ${spare}` : "no voter failure can be tolerated"]),
-    `term ${status.term}`,
-    `reported by ${status.name}`,
-    ...(status.trouble ? [`storage error: ${status.trouble}`] : []),
-  ].join(" · ");
-  // Do not replace the rows while a button is pressed, or its click would be lost.
-  if (!find("#members button:active")) {
-    find("#members tbody").replaceChildren(...status.members.map((member) => memberRow(status, member)));
-  }
+  setText("#detail", [
+    canSeeAll(status) ? `${online} of ${count(members.length, "machine")} online` : count(members.length, "machine"),
+    ...(host && spare !== null ? [spare > 0 ? `can lose ${count(spare, "machine")}` : "cannot lose a machine"] : []),
+    `as seen by ${status.name}`,
+  ].join(" · "));
+
+  showCommand(status, members, host);
+  find("#members").classList.toggle("has-commands", hasCommands(status));
+  update(find("#members tbody"), members.map((member) => memberRow(status, member)));
   showChanges(status);
+  showEntriesNote();
 }
 
-// Members exchange heartbeats only with the host, so only the host can detect that another member is unreachable.
-const isUnreachable = (status, member) => !member.is_connected && (status.epoch !== null || member.is_host);
+function showOutage() {
+  showBanners("", false, []);
+  setText("#detail", "");
+  if (waiting.size > 0) {
+    const reason = [...waiting.values()].find(Boolean) ?? "looking for the other machines";
+    showHeadline("warn", "Waiting to join the cluster", sentence(reason));
+    setText("#detail", "This page updates as soon as the machine has joined.");
+  } else if (refusedToken === token) {
+    showHeadline("bad", "Token required", "Select Token, and enter the token from the cluster file.");
+  } else {
+    const isMonitor = bases.length > 1;
+    const headline = isMonitor ? "No machine is responding" : "This machine is not responding";
+    showHeadline("bad", headline, isMonitor ? "" : "The service may still be running. Open another machine's page.");
+    if (shownAt) setText("#detail", `The information below is from ${clock(shownAt)}.`);
+  }
+}
+
+function showHeadline(tone, headline, reason = "") {
+  find("#headline").className = tone;
+  setText("#headline", headline);
+  setText("#reason", reason);
+  document.title = headline;
+}
+
+function headlineOf({ service }, host) { // returns the headline, and optionally an explanation
+  if (!service) return [host ? `${host.name} hosts the cluster` : "No host: writes are unavailable"];
+  if (!service.is_up) return [`${service.name} is down`, sentence(service.summary.replace(/^down: /, ""))];
+  if (host?.command?.state === "running") return [`${service.name} is running on ${host.name}`];
+  return [`${service.name} is up`, service.summary];
+}
+
+function warningsOf(status, members) { // the pause and a second cluster have banners of their own
+  const warnings = status.service?.warnings ?? [
+    ...(status.trouble ? [`${status.name} cannot write to its storage: ${status.trouble}`] : []),
+    ...members.filter((member) => isDown(status, member)).map((member) => `${member.name} is down`),
+    ...(status.host && status.failures_survived === 0 ? ["the cluster would not survive the loss of a machine"] : []),
+  ];
+  return [
+    ...warnings.filter((warning) => warning !== status.other_cluster && !warning.startsWith("paused:")),
+    ...[...waiting.values()].map((reason) => `a machine is waiting to join the cluster${reason && `: ${reason}`}`),
+  ];
+}
+
+function showBanners(otherCluster, isPaused, warnings) {
+  find("#other-cluster").hidden = !otherCluster;
+  setText("#other-cluster p", sentence(otherCluster));
+  find("#paused").hidden = !isPaused;
+  update(find("#warnings"), warnings.map((warning) => make("li", warning)));
+}
+
+// --- the command ---
+
+const TONES = { running: "good", standby: "quiet", unhealthy: "bad", restarting: "bad", failed: "bad" };
+
+const hasCommands = (status) => status.members.some((member) => member.command?.command);
+
+function stateLabel({ state, state_s }) {
+  const text = state === "failed" ? `failed ${duration(state_s)} ago` : `${state} for ${duration(state_s)}`;
+  return make("span", state === "standby" ? state : text, { className: TONES[state] ?? "warn" });
+}
+
+function checkLabel({ check_ago_s, check_error }) {
+  if (check_ago_s === null) return make("span", "none so far", { className: "quiet" });
+  const ago = `${duration(check_ago_s)} ago`;
+  return check_error ? make("span", `failed ${ago}: ${check_error}`, { className: "bad" }) : `passed ${ago}`;
+}
+
+function showCommand(status, members, host) {
+  find("#command").hidden = !hasCommands(status);
+  const lines = new Set(members.map((member) => member.command?.command).filter(Boolean));
+  update(find("#command-lines"), [...lines].map((line) => make("pre", line)));
+  const report = host?.command;
+  const unknown = !host ? "no host to run it" : report ? `${host.name} has no command` : "not reported by the host";
+  const className = host && !report ? "quiet" : "bad";
+  const facts = !report?.command ? { State: make("span", unknown, { className }) } : {
+    "Machine": host.name,
+    "State": stateLabel(report),
+    "Health check": checkLabel(report),
+    "Restarts": whole(report.restarts),
+    "Last error": report.last_error || make("span", "none", { className: "quiet" }),
+    ...(report.protection && { Protection: report.protection }),
+  };
+  update(find("#command dl"), Object.entries(facts).flatMap(([name, fact]) => [make("dt", name), make("dd", fact)]));
+  find("#restart").disabled = !report?.command || status.service?.is_paused;
+  find("#pause").disabled = !host || status.service?.is_paused;
+}
+
+// --- machines ---
+
+// In earlier releases, which lack `other_cluster`, a follower lists the other followers as disconnected whenever they
+// are idle.
+const canSeeAll = (status) => "other_cluster" in status || [null, status.member].includes(status.host);
+const isDown = (status, member) => !member.is_connected && (canSeeAll(status) || member.is_host);
 
 function memberRow(status, member) {
-  const base = bases.find((each) => ids.get(each) === member.member);
-  const own = statuses.get(base);
-  const row = make("tr", "", { className: isUnreachable(status, member) ? "away" : "" });
-  const role = make("td");
-  if (member.is_host) role.append(make("span", "host", { className: "host" }));
-  else role.append(isUnreachable(status, member) ? `${roleLabel(member)}, unreachable` : roleLabel(member));
-  const cells = [
-    make("td", member.name, { className: "name", title: member.member }),
-    role,
-    make("td", rankLabel(status, member)),
-    make("td", own ? whole(own.applied_index) : "", { className: "number", title: "last applied log entry" }),
-    make("td", member.round_trip_ms === null ? "" : milliseconds(member.round_trip_ms), { className: "number" }),
-    make("td"),
-  ];
-  ["", "", "next host:", "index:", "round trip:"].forEach((label, at) => label && (cells[at].dataset.label = label));
-  const id = encodeURIComponent(member.member);
-  if (!member.is_host && member.votes && !isUnreachable(status, member) && member.kind === "voter") {
-    const handOver = () => post(`/hand-over?to=${id}`, `Handing over to ${member.name}`);
-    cells[5].append(button("Make host", handOver), " ");
-  }
-  if (own) {
-    const stop = () => post("/stop", `Stopping ${member.name}`, base);
-    const text = "It remains a member of the cluster and rejoins when it is restarted.";
-    cells[5].append(button("Stop", () => confirmAction(`Stop ${member.name}?`, text, "Stop", stop)));
-  } else if (base !== undefined && canStart) {
-    cells[5].append(button("Start", () => post("/start", `Starting ${member.name}`, base)));
-  } else if (isUnreachable(status, member)) {
-    const remove = () => post(`/members/${id}/remove`, `${member.name} was removed`);
-    const text = "It can rejoin only as a new member.";
-    const question = `Remove ${member.name} permanently?`;
-    cells[5].append(button("Remove", () => confirmAction(question, text, "Remove", remove)));
-  }
-  row.append(...cells);
+  const name = make("td", make("b", member.name, { title: member.member }));
+  name.append(make("small", addressOf(status, member)));
+  const actions = make("td", "", { className: "actions" });
+  actions.append(...memberButtons(status, member));
+  const row = make("tr", "", { className: isDown(status, member) ? "down" : "" });
+  row.append(name, make("td", roleLabel(status, member)), commandCell(status, member), actions);
   return row;
 }
 
-const roleLabel = (member) => ({ voter: "voter", learner: "learner (no vote)" })[member.kind] ?? member.kind;
-
-function rankLabel(status, member) { // the member's rank as the next host, as reported by the host
-  const place = status.next_hosts.filter((id) => id !== status.host).indexOf(member.member);
-  if (member.is_host || place < 0 || isUnreachable(status, member)) return "";
-  return `${["first", "second", "third"][place] ?? `${place + 1}th`}, fitness ${member.hint}`;
+function addressOf(status, member) { // a member reports the address of every member except itself
+  const links = [status, ...knownStatuses()].flatMap(({ members }) => members)
+    .filter((each) => each.member === member.member && each.link?.address);
+  if (links.length > 0) return links[0].link.address;
+  return member.member === status.member && bases[0] === "" ? `${location.hostname} (this page)` : "";
 }
+
+function roleLabel(status, member) {
+  if (isDown(status, member)) return make("b", member.down_s == null ? "down" : `down for ${duration(member.down_s)}`);
+  if (member.is_host) return make("span", "host", { className: "host" });
+  if (member.kind === "witness") return "witness";
+  if (!member.votes) return "online, no vote";
+  const next = status.host && status.next_hosts.map((id) => status.members.find((each) => each.member === id))
+    .find((each) => each && canTakeOver(status, each));
+  return next === member ? "online, next host" : "online";
+}
+
+function canTakeOver(status, member) {
+  const lacksCommand = hasCommands(status) && ["no command", "failed"].includes(member.command?.state);
+  return !member.is_host && member.votes && member.kind === "voter" && !isDown(status, member) && !lacksCommand;
+}
+
+function commandCell(status, member) {
+  const cell = make("td", "", { className: "command" });
+  const report = member.command;
+  if (isDown(status, member)) return cell;
+  if (!report?.command) {
+    cell.append(make("span", report ? "no command" : "not reported", { className: "quiet" }));
+    return cell;
+  }
+  cell.append(stateLabel(report));
+  if (report.restarts > 0) cell.append(` · ${count(report.restarts, "restart")}`);
+  if (report.last_error) cell.append(make("small", `last error: ${report.last_error}`));
+  return cell;
+}
+
+function memberButtons(status, member) {
+  const { name } = member;
+  const base = bases.find((each) => ids.get(each) === member.member);
+  const id = encodeURIComponent(member.member);
+  const target = `${id} ${base} ${hasCommands(status)}`;
+  const buttons = [];
+  if (status.host && canTakeOver(status, member)) {
+    const handOver = () => post(`/hand-over?to=${id}`, `Handing over to ${name}`);
+    const text = `The command stops on the current host, and then starts on ${name}.`;
+    const confirm = () => confirmAction(`Make ${name} the host?`, text, "Make host", handOver, "primary");
+    buttons.push(button("Make host", target, hasCommands(status) ? confirm : handOver, "accent"));
+  }
+  if (statuses.get(base)) {
+    const stop = () => post("/stop", `Stopping ${name}`, base);
+    const text = `This shuts down failover on ${name}, which remains a member and rejoins when it is started again.`
+      + (canStart ? "" : " You cannot start it from this page.");
+    buttons.push(button("Stop", target, () => confirmAction(`Stop ${name}?`, text, "Stop", stop), "danger"));
+  } else if (base !== undefined && canStart) {
+    buttons.push(button("Start", target, () => post("/start", `Starting ${name}`, base), "accent"));
+  } else if (status.host && isDown(status, member)) {
+    const remove = () => post(`/members/${id}/remove`, `${name} was removed`);
+    const text = "It can rejoin only as a new member.";
+    const confirm = () => confirmAction(`Remove ${name} permanently?`, text, "Remove", remove);
+    buttons.push(button("Remove", target, confirm, "danger"));
+  }
+  return buttons;
+}
+
+// --- host migrations ---
 
 function showChanges(status) {
   const longest = Math.max(...status.timeline.map(({ event }) => event.silence_ms + event.election_ms), 1);
@@ -185,14 +354,14 @@ function showChanges(status) {
     if (event.reason !== "founded") line.append(bar(event, longest));
     return line;
   });
-  find("#changes").replaceChildren(...lines.reverse());
+  update(find("#changes"), lines.reverse());
 }
 
 function bar(event, longest) {
   const element = make("span", "", { className: "bar" });
   for (const part of [event.silence_ms, event.election_ms]) {
     const piece = make("i");
-    piece.style.width = `${(45 * part) / longest}%`;
+    piece.style.width = `${(30 * part) / longest}%`;
     element.append(piece);
   }
   element.append(`${milliseconds(event.silence_ms)} to detect, ${milliseconds(event.election_ms)} to elect`);
@@ -201,23 +370,29 @@ function bar(event, longest) {
 
 // --- administrative actions, which require the token ---
 
-async function post(path, text, base = reachableBase()) {
-  const message = find("#message");
+// Prefer the member whose status is displayed. Another one may run an earlier release, or be cut off from the host.
+const shownBase = () => bases.find((base) => statuses.get(base) === bestStatus()) ?? bases[0];
+
+let messageTimer;
+
+async function post(path, text, base = shownBase()) {
+  let message = { textContent: text, className: "" };
   try {
     await request(base, path, { method: "POST" });
-    message.textContent = text;
-    setTimeout(() => message.textContent === text && message.replaceChildren(), 5000);
   } catch (error) {
-    message.textContent = error.message;
-    if (error.status === 401) askForToken();
+    message = { textContent: sentence(error.message), className: "bad" };
+    if (error.status === 401 || error.status === 403) askForToken();
   }
+  Object.assign(find("#message"), message);
+  clearTimeout(messageTimer);
+  messageTimer = setTimeout(() => setText("#message", ""), MESSAGE_MS);
 }
 
-function confirmAction(question, text, yes, act) {
+function confirmAction(question, text, yes, act, className = "danger") {
   const dialog = find("#sure-dialog");
   dialog.querySelector("h2").textContent = question;
   dialog.querySelector("p").textContent = text;
-  dialog.querySelector(".danger").textContent = yes;
+  Object.assign(dialog.querySelector("[value=yes]"), { textContent: yes, className });
   dialog.onclose = () => dialog.returnValue === "yes" && act();
   dialog.returnValue = "";
   dialog.showModal();
@@ -225,7 +400,9 @@ function confirmAction(question, text, yes, act) {
 
 function askForToken() {
   const dialog = find("#token-dialog");
-  if (!dialog.open) dialog.showModal();
+  if (dialog.open) return;
+  dialog.returnValue = ""; // Escape leaves the previous value in place
+  dialog.showModal();
 }
 
 function keepToken(text) {
@@ -236,22 +413,47 @@ function keepToken(text) {
 // --- entries ---
 
 const entries = new Map(); // indexed by key, with the most recently changed entry last
+let hasMoreEntries = false;
 
 function keepEntry(entry, at) {
   entries.delete(entry.key);
   entries.set(entry.key, { ...entry, at });
-  if (entries.size > ENTRIES_MAX) entries.delete(entries.keys().next().value);
+  if (entries.size > ENTRIES_MAX) {
+    entries.delete(entries.keys().next().value);
+    hasMoreEntries = true;
+  }
 }
 
 function showEntries() {
   const rows = [...entries.values()].reverse().map((entry) => {
-    const row = make("tr", "", { className: entry.at && Date.now() - entry.at < 2000 ? "new" : "" });
-    const value = entry.base64 ? `${entry.base64} (base64)` : entry.value ?? "deleted";
-    row.append(make("td", entry.key), make("td", value.length > 300 ? `${value.slice(0, 300)} …` : value));
-    row.append(make("td", entry.at ? clock(new Date(entry.at)) : "earlier", { className: "number" }));
+    const row = make("li", make("b", entry.key), { className: Date.now() - entry.at < 2000 ? "new" : "" });
+    const value = entry.base64 ? `(base64) ${entry.base64}` : entry.value;
+    const text = value?.length > VALUE_LENGTH_MAX ? `${value.slice(0, VALUE_LENGTH_MAX)} …` : value;
+    row.append(make("time", entry.at ? `changed ${clock(new Date(entry.at))}` : ""));
+    row.append(text == null ? make("span", "deleted", { className: "quiet" }) : make("code", text));
     return row;
   });
-  find("#entries tbody").replaceChildren(...rows);
+  update(find("#entries"), rows);
+  showEntriesNote();
+}
+
+function showEntriesNote() {
+  setText("#entries-note", [
+    entries.size === 0 ? "No entries yet." : "",
+    hasMoreEntries ? `Only ${entries.size} entries are shown. To list them all, use GET /kv or failover watch.` : "",
+    entries.size > 0 && !bestStatus()?.host ? "Without a host, the entries may be out of date." : "",
+  ].join(" ").trim());
+}
+
+async function loadEntries(base, signal) {
+  const page = await (await request(base, `/kv?stale&limit=${ENTRIES_MAX}`, { signal })).json();
+  const etags = new Map(page.entries.map((entry) => [entry.key, entry.etag]));
+  for (const [key, entry] of entries) { // these may have changed while the page was disconnected
+    if (!etags.has(key) || etags.get(key) !== entry.etag) entries.delete(key);
+  }
+  page.entries.reverse().filter((entry) => !entries.has(entry.key)).forEach((entry) => keepEntry(entry, 0));
+  hasMoreEntries = page.next !== null;
+  showEntries();
 }
 
 let entriesReader = new AbortController();
@@ -259,18 +461,14 @@ let entriesReader = new AbortController();
 async function followEntries() {
   entriesReader.abort();
   const { signal } = (entriesReader = new AbortController());
+  const onChanges = (changes) => {
+    changes.forEach((entry) => keepEntry(entry, Date.now()));
+    if (changes.length) showEntries();
+  };
   while (!signal.aborted) {
-    const base = reachableBase();
-    const present = await request(base, `/kv?stale&limit=${ENTRIES_MAX}`, { signal })
-      .then((response) => response.json(), () => null);
-    for (const entry of present?.entries.reverse() ?? []) {
-      if (entries.get(entry.key)?.etag !== entry.etag) keepEntry(entry, 0);
-    }
-    showEntries();
-    if (present) await follow(base, "/kv?watch=changes", signal, (changes) => {
-      changes.forEach((entry) => keepEntry(entry, Date.now()));
-      if (changes.length) showEntries();
-    });
+    const base = shownBase();
+    // Start watching before listing, so that no write falls between the two.
+    await follow(base, "/kv?watch=changes&stale", signal, onChanges, () => loadEntries(base, signal));
     await pause(POLL_INTERVAL_MS);
   }
 }
@@ -281,8 +479,8 @@ async function write(key, value) {
   const began = performance.now();
   arrivals.replaceChildren();
   try {
-    const { headers } = await request(reachableBase(), path, { method: "PUT", body: value });
-    arrivals.append(make("span", `committed by a majority after ${milliseconds(performance.now() - began)}`));
+    const { headers } = await request(shownBase(), path, { method: "PUT", body: value });
+    arrivals.append(make("span", `saved in ${milliseconds(performance.now() - began)}`));
     await Promise.all(bases.map(async (base) => {
       while (performance.now() - began < STATUS_TIMEOUT_MS) {
         const held = await request(base, `${path}?stale`).then((response) => response.headers.get("etag"), () => null);
@@ -295,7 +493,8 @@ async function write(key, value) {
       }
     }));
   } catch (error) {
-    arrivals.textContent = error.message;
+    arrivals.textContent = sentence(error.message);
+    if (error.status === 401 || error.status === 403) askForToken();
   }
 }
 
@@ -345,6 +544,15 @@ find("#token-dialog").addEventListener("close", (event) => {
   }
   field.value = "";
 });
+find("#restart").addEventListener("click", () => {
+  const text = "The service is unavailable while the command stops and starts again on the same machine.";
+  confirmAction("Restart the command?", text, "Restart", () => post("/restart", "Restarting the command"));
+});
+find("#pause").addEventListener("click", () => {
+  const text = "A running command keeps running, but it is not restarted or failed over until you resume.";
+  confirmAction("Pause the service?", text, "Pause", () => post("/pause", "Paused"), "primary");
+});
+find("#resume").addEventListener("click", () => post("/resume", "Resumed"));
 find("#write").addEventListener("submit", (event) => {
   event.preventDefault();
   write(event.target.elements.key.value, event.target.elements.value.value);
