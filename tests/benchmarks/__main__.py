@@ -63,7 +63,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "sidecar": sidecar_load.sidecar,
     "full-machines": full_machines.full_machines,
 }
-COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup")
+COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup", "http")
 """The benchmarks that use only the public API and can therefore run on a baseline revision."""
 
 
@@ -88,7 +88,7 @@ COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup")
 @click.option("--link", default="", metavar="PROFILE", help="Emulate this link in `departures`, such as office.")
 @click.option("--baseline", metavar="REV", help=f"Also run {', '.join(COMPARABLE)} on this git revision.")
 @click.option("--repeat", type=click.IntRange(1), default=1, help="Report the medians of this many repetitions.")
-@click.option("--no-rival", is_flag=True, help="Skip the comparison with PySyncObj.")
+@click.option("--no-rival", is_flag=True, help="Skip the comparisons with PySyncObj and etcd.")
 @click.option(
     "--folder",
     type=click.Path(exists=True, file_okay=False, path_type=Path),

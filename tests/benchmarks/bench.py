@@ -32,6 +32,7 @@ class Sizes:
     startups: int = 7
     idle_s: float = 15.0
     paced_s: float = 15.0
+    http_s: int = 5
     grown_commits: int = 300_000
     stored_entries: int = 1_000_000
     state_bytes: int = 64 << 20
@@ -54,6 +55,7 @@ class Sizes:
             startups=1,
             idle_s=2.0,
             paced_s=2.0,
+            http_s=1,
             grown_commits=20_000,
             stored_entries=20_000,
             state_bytes=1 << 20,
