@@ -34,6 +34,7 @@ REPORT_INTERVAL_S = 1.0
 ORDER_TIMEOUT_S = 5.0
 HAND_OVER_TIMEOUT_S = 3.0
 """If the host still has its role this many seconds after a hand-over began, it starts its command again."""
+NOT_HOSTING = "the host has just changed; try again"
 VOTERS_STEADY_S = 3.0
 """A machine that has just been killed still counts as connected for up to this many seconds."""
 
@@ -158,7 +159,8 @@ class Coordinator:
     async def hand_over(self, to: failover.MemberId | None) -> None:
         """Have the host stop its command, with the full grace period, and then hand over.
 
-        Returns as soon as the host has begun. Raises NotHost if there is no host, or no machine to hand over to.
+        Returns as soon as the host has begun. Raises NotHost if there is no host, and Refused if there is no
+        machine to hand over to.
         """
         host = self.member.status().host
         if host is None or self.report_of(host) is None:  # a host of an earlier release takes no orders
@@ -185,14 +187,14 @@ class Coordinator:
         if refusal is None:
             raise failover.NotHost("the host did not respond; it may have failed, or run an earlier release")
         if refusal:
-            raise failover.NotHost(refusal)
+            raise failover.NotHost(refusal) if refusal == NOT_HOSTING else failover.Refused(refusal)
 
     def _accept(self, order: Order) -> str:
         """Start executing an order. Return why that is impossible, or "" on success."""
         if order.id == self._accepted:
             return ""
         if self._hosting is None:
-            return "the host has just changed; try again"
+            return NOT_HOSTING
         successor = None
         if order.is_hand_over:
             if order.to == self.member.id:

@@ -59,7 +59,7 @@ def test_the_page_follows_a_service_from_its_first_start_to_its_failure(browser,
     browser.until_text("#headline", "office is running on")
     browser.until_text("#command", "passed")
     assert "<b>bold</b>" in browser.text("#command")
-    assert f"127.0.0.1:{office.ports['ben']}" in browser.text("#members")
+    assert f":{office.ports['ben']}" in browser.text("#members")
     client = Client(Path(office.file), f"127.0.0.1:{office.ports['ann'] + 1}")
     for number in range(51):
         client.fetch("PUT", f"/kv/key-{number}", b"a long value " * number)

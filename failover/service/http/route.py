@@ -90,7 +90,7 @@ class Route:
     summary: str
     access: Access = Access.USERS
     parameters: tuple[Parameter, ...] = ()
-    """The path, query and header parameters. A query parameter that is not listed here is rejected."""
+    """The path, query and header parameters."""
     body: Body | None = None
     responses: Mapping[int, Body] = field(default_factory=lambda: {200: SUCCESS})
     """The responses that the handler returns, by status."""

@@ -6,10 +6,11 @@ import logging
 from collections import defaultdict
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
+from difflib import get_close_matches
 
 import failover
 from failover.service.http.app_state import AppState, to_http_error
-from failover.service.http.auth import TOKEN_PARAMETER, Access, Auth
+from failover.service.http.auth import Access, Auth
 from failover.service.http.messages import HttpError, Request, Response, Stream
 from failover.service.http.pages import load_pages
 from failover.service.http.route import Route
@@ -18,6 +19,8 @@ from failover.service.http.routes import ROUTES
 log = logging.getLogger("failover")
 
 METHODS = ("GET", "HEAD", "PUT", "POST", "DELETE")
+SIMILARITY_MIN = 0.75
+"""A query name that is at least this similar to a known one counts as misspelled, as in `wiat` for `wait`."""
 
 
 class _RouteTable:
@@ -49,15 +52,14 @@ class _RouteTable:
 
 
 def _check_query_names(request: Request, route: Route) -> None:
-    """Reject unknown query parameters, so that a misspelled one does not silently change a request's meaning.
+    """Reject a misspelled query parameter, so that it does not silently change a request's meaning.
 
-    `stale` is harmless on any route, and names that start with an underscore are left for cache busting.
+    Other unknown parameters are ignored, because existing clients add their own, for example to defeat caches.
     """
     known = [parameter.name for parameter in route.parameters if parameter.where == "query"]
     for name in request.query:
-        if name not in known and name not in ("stale", TOKEN_PARAMETER) and not name.startswith("_"):
-            accepted = ", ".join(known) or "none"
-            raise HttpError(400, f"unknown query parameter {name[:40]!r}; this endpoint accepts {accepted}")
+        if name not in known and (meant := get_close_matches(name[:40].lower(), known, 1, SIMILARITY_MIN)):
+            raise HttpError(400, f"unknown query parameter {name[:40]!r}; did you mean {meant[0]!r}?")
 
 
 class Router:

@@ -123,7 +123,7 @@ _ADMINISTRATION_ROUTES = (
         "Restart the command on the host",
         Access.PROVEN,
         responses={202: SUCCESS},
-        errors=_NO_COMMANDS,
+        errors={409: "The host has no command"},
     ),
     Route(
         "POST",
@@ -215,7 +215,7 @@ _CONDITIONS = (
         "header",
         "If-None-Match",
         "Proceed only if the value has none of these ETags, or with `*`, if it does not exist",
-        {**STRING, "pattern": r'^(\*|(W/)?"[!#-~]*"(, ?(W/)?"[!#-~]*")*)$'},
+        {**STRING, "pattern": r'^(\*|(W/)?"[!#-~]*"(, ?(W/)?"[!#-~]*")*)?$'},
     ),
 )
 _UNMET = {412: "The If-Match or If-None-Match condition is false"}

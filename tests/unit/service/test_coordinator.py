@@ -186,9 +186,14 @@ async def test_a_hand_over_lets_the_command_finish_before_the_lease_is_given_up(
 
 async def test_a_hand_over_to_a_machine_without_a_command_is_refused(service):
     await service.start("server", None, "server")
-    assert await service.follower().post("/hand-over?to=m1") == 503
+    assert await service.follower().post("/hand-over?to=m1") == 409
     await trio.sleep(10)
     assert (len(service.runs), service.running()) == (1, ["m0"])
+
+
+async def test_a_restart_without_a_command_is_refused(service):
+    await service.start(None, None, None)
+    assert await service.follower().post("/restart") == 409
 
 
 async def test_a_restart_keeps_the_host_and_happens_once_despite_retransmissions(service, world):

@@ -134,6 +134,12 @@ async def test_an_invalid_request_is_rejected_with_an_explanation(two, method, p
     assert (await two[0].ask("GET", "/live")).status == 200, "the connection is still usable"
 
 
+async def test_a_misspelled_query_parameter_is_rejected_but_a_foreign_one_is_ignored(two):
+    assert (await two[0].ask("PUT", "/kv/a?t=1&client=old", "1")).status == 204
+    assert (await two[0].ask("GET", "/kv?nocache=1&_=2")).status == 200
+    assert "did you mean 'watch'?" in (await two[0].ask("GET", "/kv?Wacth")).json()["error"]
+
+
 async def test_without_a_host_reads_time_out_and_suggest_a_stale_read(world):
     ann, ben = await services(world, 2)
     async with opened(ann) as at_ann:
