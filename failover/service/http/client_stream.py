@@ -1,4 +1,8 @@
-"""The byte stream of one HTTP client, read in the background so that a disconnect is noticed at once."""
+"""The byte stream of one HTTP client, with a way for handlers to notice a disconnect at once.
+
+Noticing a disconnect requires a background task that reads ahead. That task makes every request noticeably slower,
+so it starts only when a handler on the connection first asks about the client.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +22,8 @@ SLICE_SIZE = 8_192
 The member runs in the same event loop. Without this limit, parsing a request made of many tiny chunks could delay
 the member's heartbeats.
 """
+CATCH_UP_S = 0.002
+"""Seconds that a newly started background reader gets to find an end of stream that has already arrived."""
 RESPONSE_PREFIX = b"HTTP/1.1 "
 PROBE_DELAYS_S = (0.002, 0.01, 0.04, 0.2, 0.0)
 """Seconds to pause after each byte that `ClientStream.is_gone` sends to test the connection.
@@ -35,6 +41,7 @@ class ClientStream:
         self._stream = stream
         self._unread = bytearray(received)
         self._changed = trio.lowlevel.ParkingLot()
+        self._should_read_ahead = trio.Event()
         self._waiting: trio.CancelScope | None = None
         self._probe_bytes_sent = 0
         """Number of leading bytes of the next response that `is_gone` has already sent to test the connection."""
@@ -43,10 +50,11 @@ class ClientStream:
         """Whether the client has disconnected or has shut down its sending side of the connection."""
 
     async def read_ahead(self) -> None:
-        """Read from the stream into a buffer until the stream ends.
+        """Once a handler has asked about the client, read from the stream into a buffer until the stream ends.
 
         This method must run in a background task while the other methods of this class are in use.
         """
+        await self._should_read_ahead.wait()
         try:
             while data := await self._stream.receive_some(READ_AHEAD_MAX):
                 self._unread += data
@@ -64,6 +72,8 @@ class ClientStream:
         """Return the next bytes from the client, or `b""` at the end of the stream."""
         if self._unread:
             await trio.lowlevel.checkpoint()
+        elif not self._should_read_ahead.is_set():
+            return bytes(await self._stream.receive_some(SLICE_SIZE))
         while not self._unread and not self.at_eof:
             await self._changed.park()
         data = bytes(self._unread[:SLICE_SIZE])
@@ -88,6 +98,7 @@ class ClientStream:
         it would not notice if the client disconnected later. A block that waits without a timeout could thus keep
         waiting for a client that is gone.
         """
+        self._should_read_ahead.set()
         with trio.CancelScope() as self._waiting:
             if self.at_eof:
                 self._waiting.cancel()
@@ -103,6 +114,9 @@ class ClientStream:
         As test data, this method sends the start of the next response, one byte at a time. That is possible
         because every response starts with "HTTP/1.1". The test runs only after EOF, and at most once per response.
         """
+        if not self._should_read_ahead.is_set():
+            self._should_read_ahead.set()
+            await trio.sleep(CATCH_UP_S)
         if self.at_eof and not self._is_broken and not self._probe_bytes_sent:
             try:
                 for position, delay_s in enumerate(PROBE_DELAYS_S):

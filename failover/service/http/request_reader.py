@@ -29,6 +29,8 @@ _AMBIGUOUS_LINE_BREAK = re.compile(rb"\n(?:(?<!\r\n)|[ \t])")
 
 h11 accepts both, but the server rejects them because a reverse proxy might parse them differently.
 """
+_BODY_HEADERS = frozenset((b"content-length", b"transfer-encoding"))
+"""A request has a body only if it has one of these headers (RFC 9112, section 6.3)."""
 _ABSOLUTE_TARGET = re.compile(rb"https?://([^/?]+)/?(.*)", re.IGNORECASE)
 
 
@@ -61,19 +63,25 @@ class RequestReader:
         while self._raw_head and (event := self._next_event()) is not h11.NEED_DATA:
             if isinstance(event, h11.Request):
                 self._request = self._checked_request(event)
+                if _BODY_HEADERS.isdisjoint(self._request.headers):  # skipping h11's last step speeds up reads
+                    return self._finish_request()
             elif isinstance(event, h11.Data):
                 _check_body_size(len(self._body) + len(event.data))
                 self._body += event.data
             else:
-                assert isinstance(event, h11.EndOfMessage) and self._request is not None
+                assert isinstance(event, h11.EndOfMessage)
                 if event.headers:
                     _check_headers_size(event.headers)
-                request, following = self._request, self._parser.trailing_data[0]
-                request.body = bytes(self._body)
-                self._start_request()
-                self.feed_untrusted(following)
-                return request
+                return self._finish_request()
         return None
+
+    def _finish_request(self) -> Request:
+        assert self._request is not None
+        request, following = self._request, self._parser.trailing_data[0]
+        request.body = bytes(self._body)
+        self._start_request()
+        self.feed_untrusted(following)
+        return request
 
     @property
     def has_begun(self) -> bool:
@@ -109,7 +117,7 @@ class RequestReader:
             raise HttpError(
                 400, f"the protocol must be HTTP/1.1 or HTTP/1.0, got HTTP/{head.http_version.decode()}"
             )
-        if b"content-length" in headers and b"transfer-encoding" in headers:
+        if _BODY_HEADERS.issubset(headers):
             raise HttpError(400, "a request must not have both Content-Length and Transfer-Encoding")
         _check_body_size(int(headers.get(b"content-length", b"0")))
         if absolute := _ABSOLUTE_TARGET.fullmatch(target):  # RFC 9112, section 3.2.2
