@@ -29,7 +29,7 @@ def status(file: Path, at: str | None, as_json: bool, strict: bool) -> None:
     The exit status is 0 if the service is up, 3 if it is down, and 1 if the member cannot be queried.
     """
     try:
-        body = Client(file, at).fetch("GET", "/status")
+        body = Client(file, at).fetch("GET", "/status?confirm")
     except click.ClickException as error:
         if not error.message.startswith(WAITING):
             raise

@@ -5,8 +5,10 @@ from __future__ import annotations
 import dataclasses
 import json
 from collections.abc import AsyncGenerator, Mapping
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from typing import Any
+
+import trio
 
 import failover
 from failover.machines.coding import number
@@ -17,6 +19,9 @@ from failover.service.http.app_state import RETRY_AFTER, AppState
 from failover.service.http.messages import TEXT, HttpError, Request, Response, Stream, json_response
 from failover.service.log_stream import LEVELS
 from failover.service.state import TOPICS
+
+CONFIRM_TIMEOUT_S = 5.0
+"""Seconds that `GET /status?confirm` waits for the host. This exceeds a service's longest election timeout."""
 
 
 async def is_host(app: AppState, _: Request, path: str) -> Response:
@@ -46,8 +51,12 @@ async def is_live(app: AppState, _: Request, path: str) -> Response:
     return _ok("live")
 
 
-async def status(app: AppState, _: Request, path: str) -> Response:
+async def status(app: AppState, request: Request, _: str) -> Response:
     """Handle `GET /status`: return `Member.status()` as JSON, along with the state of the service."""
+    if request.flag("confirm") and app.member.status().host is not None:
+        # A follower still names a dead host until its election timeout expires. Either outcome ends that doubt.
+        with suppress(failover.NotHost, failover.OutcomeUnknown), trio.move_on_after(CONFIRM_TIMEOUT_S):
+            await app.barrier.wait()
     now = app.clock()
     report = app.member.status()
     timeline = [{"ago_s": now - change.at, "event": to_json_value(change.event)} for change in report.timeline]

@@ -75,6 +75,7 @@ _MEMBER_ROUTES = (
         "/status",
         member.status,
         "Get the status of this member and its view of the cluster",
+        parameters=(Parameter("query", "confirm", "First check that the host is still responding", BOOLEAN),),
         responses={200: _STATUS},
     ),
     Route(

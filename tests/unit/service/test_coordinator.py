@@ -191,6 +191,16 @@ async def test_a_hand_over_to_a_machine_without_a_command_is_refused(service):
     assert (len(service.runs), service.running()) == (1, ["m0"])
 
 
+async def test_a_confirmed_status_does_not_name_a_host_that_has_just_failed(service):
+    host, other, survivor = await service.start("server", "server", "server")
+    began = trio.current_time()
+    assert (await survivor.get("/status?confirm")).json()["service"]["is_up"]
+    assert trio.current_time() - began < 0.5
+    service.unplug(host)
+    service.unplug(other)
+    assert not (await survivor.get("/status?confirm")).json()["service"]["is_up"]
+
+
 async def test_a_restart_without_a_command_is_refused(service):
     await service.start(None, None, None)
     assert await service.follower().post("/restart") == 409
