@@ -130,9 +130,7 @@ class AppState:
         Returns the command's log index, the status code from the state machine's reply, and a `Reader` for the
         rest of that reply.
         """
-        key = _idempotency_key(request) if request else b""
-        if len(key) > KEY_SIZE_MAX:
-            raise HttpError(400, f"Idempotency-Key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
+        key = idempotency_key(request) if request else b""
         payload, kind = once(key, command) if key else command, command[0]
         if kind == DICTIONARY:
             answer = await self.writes.request(payload)
@@ -151,11 +149,13 @@ class AppState:
         return view.dictionary if kind == DICTIONARY else view.topics if kind == TOPICS else view.queue
 
 
-def _idempotency_key(request: Request) -> bytes:
+def idempotency_key(request: Request) -> bytes:
     """Return the request's idempotency key, which may be bare or a quoted string (RFC 8941, section 3.3.3)."""
     key = request.headers.get(b"idempotency-key", b"")
     if len(key) > 2 and key[0] == key[-1] == ord('"'):
-        return re.sub(rb'\\(["\\])', rb"\1", key[1:-1])
+        key = re.sub(rb'\\(["\\])', rb"\1", key[1:-1])
+    if len(key) > KEY_SIZE_MAX:
+        raise HttpError(400, f"Idempotency-Key must be at most {KEY_SIZE_MAX} bytes, got {len(key)}")
     return key
 
 

@@ -14,7 +14,7 @@ import trio
 from failover.machines.changes import UNMET
 from failover.machines.coding import number
 from failover.machines.dictionary_machine import KEY_SIZE_MAX, VALUE_SIZE_MAX, Command, value_hash
-from failover.service.http.app_state import CLUSTER_TIMEOUT_S, RETRY_AFTER, AppState
+from failover.service.http.app_state import CLUSTER_TIMEOUT_S, RETRY_AFTER, AppState, idempotency_key
 from failover.service.http.conditions import Conditions, etag
 from failover.service.http.entries import entry, scan
 from failover.service.http.messages import BYTES, HttpError, Request, Response, Stream, from_path, json_response
@@ -93,10 +93,16 @@ async def _write(app: AppState, request: Request, key: bytes, value: bytes | Non
         # Ignoring the header would overwrite a value that the client meant to protect.
         raise HttpError(400, "`If-None-Match` must be `*` or a list of quoted ETags")
     candidates = conditions.candidates()
-    if candidates is None or len(candidates) > 1:
-        is_written = await _read_then_write(app, request, key, value, conditions)
-    else:
+    is_retryable = bool(idempotency_key(request))  # an invalid key is reported before a failed condition
+    if candidates is not None and len(candidates) <= 1:
         is_written = bool(candidates) and await _write_if(app, request, key, value, candidates[0])
+    elif is_retryable:
+        # A retry would see another value and submit another command, which the cache would not recognize.
+        raise HttpError(
+            422, "with an Idempotency-Key, the condition must be `If-Match` with one ETag, or `If-None-Match: *`"
+        )
+    else:
+        is_written = await _read_then_write(app, request, key, value, conditions)
     if not is_written:
         raise HttpError(
             412,
@@ -112,11 +118,6 @@ async def _read_then_write(
     A command can expect only one hash. This function evaluates the conditions itself, makes the write depend on
     the value that it saw, and starts over if another write came in between.
     """
-    if request.headers.get(b"idempotency-key"):
-        # A retry would see another value and submit another command, which the cache would not recognize.
-        raise HttpError(
-            422, "with an Idempotency-Key, the condition must be `If-Match` with one ETag, or `If-None-Match: *`"
-        )
     deadline = trio.current_time() + CLUSTER_TIMEOUT_S
     await app.catch_up()
     while trio.current_time() < deadline:

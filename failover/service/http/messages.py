@@ -138,7 +138,7 @@ class Request:
 
     def header(self, name: bytes) -> str:
         """Return the value of a header, or an empty string if it is absent."""
-        return self.headers.get(name, b"").decode("latin-1").strip()
+        return self.headers.get(name, b"").decode("latin-1")
 
     def number(self, name: str, default: float, minimum: float, maximum: float) -> float:
         """Return the numeric query parameter `name`, or `default` if it is absent.

@@ -210,13 +210,17 @@ _KEY = Parameter(
     {**STRING, "minLength": 1, "maxLength": KEY_SIZE_MAX},
     "color",
 )
+_IF_MATCH = Parameter(
+    "header", "If-Match", "Proceed only if the value has one of these ETags, or with `*`, if it exists"
+)
+_IF_CHANGED = Parameter("header", "If-None-Match", "Respond with 304 if the value has one of these ETags")
 _CONDITIONS = (
-    Parameter("header", "If-Match", "Proceed only if the value has one of these ETags, or with `*`, if it exists"),
+    _IF_MATCH,
     Parameter(
         "header",
         "If-None-Match",
         "Proceed only if the value has none of these ETags, or with `*`, if it does not exist",
-        {**STRING, "pattern": r'^(\*|(W/)?"[!#-~]*"(, ?(W/)?"[!#-~]*")*)?$'},
+        {**STRING, "pattern": r'^(\*|[ \t,]*(((W/)?"[^"]*"|[0-9a-fA-F]{32})[ \t]*(,[ \t,]*|$))*)$'},
     ),
 )
 _UNMET = {412: "The If-Match or If-None-Match condition is false"}
@@ -267,7 +271,7 @@ _DICTIONARY_ROUTES = (
         "/kv/{key}",
         kv.get_value,
         "Get the value of a key and its ETag",
-        parameters=(_KEY, _STALE, *_CONDITIONS),
+        parameters=(_KEY, _STALE, _IF_MATCH, _IF_CHANGED),
         responses={
             200: bytes_body("The value", None, _ETAG),
             304: Body("The value matches If-None-Match", headers=(_ETAG,)),

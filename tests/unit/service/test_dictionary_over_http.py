@@ -120,6 +120,7 @@ async def test_a_watcher_gets_the_current_entries_and_then_each_change(world):
         ("DELETE", "/topic/%00paused", b"", {}, 400),
         ("GET", "/message/%00paused", b"", {}, 400),
         ("PUT", "/kv/a", b"", {"idempotency_key": "k" * 129}, 400),
+        ("PUT", "/kv/a", b"", {"idempotency_key": "k" * 129, "if_match": '"abc"'}, 400),
         ("GET", "/kv?limit=0", b"", {}, 400),
         ("GET", "/kv?limit=nan", b"", {}, 400),
         ("GET", "/kv?" + "a=1&" * 17, b"", {}, 400),
