@@ -112,7 +112,7 @@ class Coordinator:
                 nursery.start_soon(self._await_readiness)
                 async for message in member.unreliable():
                     self._on_message(message.sender, decode(message.body))
-        except failover.Closed:  # the caller learns the reason from the member's events
+        except* failover.Closed:  # the caller learns the reason from the member's events
             pass
         finally:
             self.is_ready = False

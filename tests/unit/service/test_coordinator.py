@@ -17,6 +17,7 @@ from http_client import TOKEN, WITH_TOKEN, ServedMember
 from prometheus_client.parser import text_string_to_metric_families
 from world import host_of, in_virtual_time, until
 
+import failover
 from failover.service import ServiceMachine, command_runner, reports
 from failover.service.cluster_file import service_settings
 from failover.service.command_runner import CommandRunner
@@ -274,3 +275,18 @@ async def test_a_report_from_a_later_release_is_understood_and_a_malformed_one_i
     for message in (["Report", {"state": 7}], ["Other", {}], ["Order", {}], [[], []], ["Report", 7], 7):
         assert reports.decode(cbor2.dumps(message)) is None
     assert reports.decode(b"") is None
+
+
+async def test_a_member_that_stops_during_the_readiness_check_ends_the_coordinator_quietly(world, monkeypatch):
+    """An exception group would keep a superseded machine from rejoining, because it hides the `Superseded`."""
+    member = (await world.open(machine=ServiceMachine(), name="m0", found=True)).member
+
+    async def read_barrier(_):
+        scope.cancel()  # as the machine does when it receives `Stopped`
+        raise failover.Closed("this member has stopped")
+
+    monkeypatch.setattr(failover.Member, "read_barrier", read_barrier)
+    coordinator = Coordinator("office", 1, None)
+    with trio.fail_after(10), trio.CancelScope() as scope:
+        await coordinator.run(member)
+    assert scope.cancel_called and not coordinator.is_ready
