@@ -152,7 +152,7 @@ def test_a_machine_is_replaced_and_a_rolling_restart_grows_the_cluster_and_rotat
     assert refused.exit_code == 1 and "token" in refused.stderr
 
     office.start("eve", "finn")
-    status = until_whole(office)
-    assert status["failures_survived"] == 2 and status["epoch"]["term"] > epoch
+    wait_for(lambda: until_whole(office)["failures_survived"] == 2, "the cluster to tolerate two failures")
+    assert until_whole(office)["epoch"]["term"] > epoch
     office.stop("ann", "ben", by=signal.SIGKILL)
     wait_for(lambda: attempt(office, "finn", "get", "kept").stdout == "yes", "the other three to serve the key")
