@@ -20,9 +20,10 @@ This package is the low-level API, for your own state machine. Use `open_member`
     node/              the runtime of one member, built around the Raft core
 
     machines/          built-in state machines: a dictionary and a message queue
+    http/              an HTTP server, and a member's HTTP API and status page
     rooms/             games with a lobby, seats, timers and saved matches
     testing/           a simulator and checkers for testing your game
-    service/           runs a command on one of several computers; HTTP API and status page
+    service/           runs a command on one of several computers
     sidecar/           a member in a separate process, for games in other languages
     cli/               the command line
 

@@ -23,10 +23,10 @@ import trio
 import failover
 from failover.cli.cluster import read_cluster_file
 from failover.cli.watch_reader import WatchReader
+from failover.http.member_api.app_state import STALE_HINT
+from failover.http.member_api.auth import read_only_token
 from failover.service.cluster_file import ClusterFile
-from failover.service.http.app_state import STALE_HINT
-from failover.service.http.auth import read_only_token
-from failover.service.http.monitor import serve_monitor
+from failover.service.monitor import serve_monitor
 
 TIMEOUT_S = 15.0
 VALUE_MAX = 60_000

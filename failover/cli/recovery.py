@@ -18,9 +18,9 @@ import click
 import failover
 from failover.cli.cluster import default_folder, read_cluster_file
 from failover.cli.cluster_client import Client, member_options
+from failover.machines.service.state import ServiceMachine
 from failover.node.recovery.backup_format import verify_untrusted
 from failover.service.machine import STORAGE
-from failover.service.state import ServiceMachine
 from failover.storage.sqlite_file import sync_directory
 
 _NO_HOST = (

@@ -14,7 +14,7 @@ from rich.text import Text
 
 from failover.cli.cluster_client import Client, member_options
 from failover.encoding.displayed_text import displayed_name
-from failover.service.http.gate import WAITING
+from failover.service.gate import WAITING
 
 EXIT_DOWN, EXIT_WARNINGS = 3, 4
 

@@ -11,6 +11,7 @@ Layout:
   store keys and values as byte strings of limited size. Every member validates every command in `apply`, so
   validation does not depend on which member is the host.
 - `rules` is for games whose state is a small dictionary. Such a game implements only a move handler.
+- `service/` combines the dictionary and the queue into the state machine of the service and the sidecar.
 - `tree` is the immutable sorted map that both state machines are built on.
 - `coding` has the codecs and the command parser, and `chunks` splits snapshots into chunks.
 - `changes` notifies the handles when the state changes.

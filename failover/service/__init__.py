@@ -12,21 +12,20 @@ Layout:
 - `command_supervisor` stops the command before another member can become the host. It runs as a separate process,
   so it works even if the member crashes or hangs. `protection` chooses what the kernel does if both fail.
 - `checks` implements the command's health checks.
-- `state` combines a dictionary and a queue from `failover.machines` into one state machine.
-- `receipts` lets HTTP clients consume items from the queue.
-- `idempotency_cache` deduplicates retried writes.
-- `http/` serves one member's API (`serve_http`) and a status page for all members (`serve_monitor`).
-- `page/` holds the static files.
-- `log_stream` streams the library's log to HTTP clients.
+- `metrics` exports the state of the command to Prometheus.
+- `server` serves one member's API (`serve_http`), and `gate` answers for a member that is still waiting to join.
+- `monitor` serves a status page for all members (`serve_monitor`), through `reverse_proxy`.
+
+The API itself is in `failover.http.member_api`, and the state machine in `failover.machines.service`.
 
 Requires the `service` extra: `pip install 'failover[service]'`. The API is documented in docs/reference/http.md.
 """
 
 from __future__ import annotations
 
-from failover.service.http.monitor import serve_monitor
-from failover.service.http.server import serve_http
-from failover.service.state import ServiceMachine, ServiceView, dictionary_of, queue_of
+from failover.machines.service.state import ServiceMachine, ServiceView, dictionary_of, queue_of
+from failover.service.monitor import serve_monitor
+from failover.service.server import serve_http
 
 ServicePicture = ServiceView  # the name in earlier releases
 

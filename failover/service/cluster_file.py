@@ -15,8 +15,8 @@ from typing import Any
 import tomli_w
 
 import failover
+from failover.http.member_api.auth import check_token
 from failover.node.runtime.portability import decode_text
-from failover.service.http.auth import check_token
 from failover.service.tls import TlsFiles
 
 SIZE_MAX = 64 * 1024

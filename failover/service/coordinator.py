@@ -9,25 +9,24 @@ from __future__ import annotations
 
 import logging
 import math
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from typing import NoReturn
 
 import trio
+from prometheus_client.core import Metric
 
 import failover
+from failover.machines.service.state import PAUSED, ServiceView
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.service import health
 from failover.service.command_runner import CommandRunner
+from failover.service.metrics import service_metrics
 from failover.service.reports import FAILED, NO_COMMAND, Order, OrderAnswer, Report, decode, encode, shorten
-from failover.service.state import ServiceView
 
 log = logging.getLogger("failover")
 
-PAUSED = "\0paused"
-"""The service is paused while the topic list contains this name, which HTTP clients cannot use for a topic.
-
-A separate component of the state machine would change its digest, which members of earlier releases compare.
-"""
 POLL_INTERVAL_S = 0.2
 REPORT_INTERVAL_S = 1.0
 """Seconds between two reports, unless the command's state changes earlier."""
@@ -92,6 +91,18 @@ class Coordinator:
     def down_s(self, member: failover.MemberId) -> float:
         """Return how long this machine has seen `member` as disconnected, in seconds."""
         return trio.current_time() - self._seen_at.get(member, trio.current_time())
+
+    def assess(self, status: failover.Status) -> health.Health:
+        """Assess the service as a whole."""
+        return health.assess(self.name, self.size, status, self.report_of, is_paused=self.is_paused())
+
+    def state_if_down(self) -> str | None:
+        """Return None if the service is up, and otherwise the state of this machine's command."""
+        return None if self.assess(self.member.status()).is_up else self.own_report().state
+
+    def metrics(self, status: failover.Status) -> Iterable[Metric]:
+        """Return the Prometheus metrics of the service and of this machine's command."""
+        return service_metrics(self.assess(status), self.own_report())
 
     def fitness(self) -> int | None:
         """Rank this machine last as a host if it cannot run the command and another machine can."""

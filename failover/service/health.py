@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import failover
 from failover.service import reports
-from failover.service.coordinator import Coordinator
+from failover.service.reports import Report
+
+ReportOf = Callable[[failover.MemberId], Report | None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,36 +26,36 @@ class Health:
     """Problems that need attention even if the service is up."""
 
 
-def assess(coordinator: Coordinator, status: failover.Status) -> Health:
-    """Combine the member's status and the machines' reports into an assessment."""
-    is_up, summary = _summarize(coordinator, status)
+def assess(name: str, size: int, status: failover.Status, report_of: ReportOf, *, is_paused: bool) -> Health:
+    """Combine the member's status and the reports of a cluster's `size` machines into an assessment."""
+    is_up, summary = _summarize(status, report_of)
     warnings = [status.other_cluster] if status.other_cluster else []
-    if coordinator.is_paused():
+    if is_paused:
         warnings.append("paused: the command is not started, restarted or failed over until `failover resume`")
     if status.storage_error:
         warnings.append(f"{status.name} cannot write to its storage: {status.storage_error}")
     for member in sorted(status.members, key=lambda each: each.name):
-        report = coordinator.report_of(member.member)
+        report = report_of(member.member)
         if not member.is_connected:
             warnings.append(f"{member.name} is down")
         elif report is not None and report.state == reports.FAILED:
             warnings.append(f"the command failed repeatedly on {member.name}: it {report.last_error}")
-    if is_up and coordinator.size >= 3 and status.failures_survived < 1:
+    if is_up and size >= 3 and status.failures_survived < 1:
         warnings.append("the service would not survive the loss of another machine")
-    return Health(coordinator.name, is_up, coordinator.is_paused(), summary, tuple(warnings))
+    return Health(name, is_up, is_paused, summary, tuple(warnings))
 
 
-def _summarize(coordinator: Coordinator, status: failover.Status) -> tuple[bool, str]:
+def _summarize(status: failover.Status, report_of: ReportOf) -> tuple[bool, str]:
     host = next((each for each in status.members if each.is_host and each.is_connected), None)
     if host is None:
         return False, "down: there is no host, because a majority of the voters must be online"
-    report = coordinator.report_of(host.member)
+    report = report_of(host.member)
     if report is None:
         return True, f"{host.name} is the host, and has not reported on its command"
     if report.state == reports.RUNNING:
         return True, f"running on {host.name}"
     if report.state == reports.NO_COMMAND:
-        known = [coordinator.report_of(each.member) for each in status.members]
+        known = [report_of(each.member) for each in status.members]
         if all(each is None or each.state == reports.NO_COMMAND for each in known):
             return True, f"{host.name} is the host"
         return False, f"down: the host, {host.name}, has no command, and no other machine is running it"

@@ -12,18 +12,19 @@ from pathlib import Path
 import trio
 
 import failover
+from failover.http.member_api.app_state import AppState
+from failover.http.member_api.auth import Auth
+from failover.http.member_api.log_stream import open_log
+from failover.http.member_api.router import api_site
+from failover.http.server import serve_site
+from failover.machines.service.state import ServiceMachine
 from failover.node.runtime.portability import shutdown_signals
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service import command_supervisor
 from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import CommandRunner, check_lease
 from failover.service.coordinator import Coordinator
-from failover.service.http.app_state import AppState
-from failover.service.http.auth import Auth
-from failover.service.http.gate import Gate
-from failover.service.http.server import serve_requests
-from failover.service.log_stream import open_log
-from failover.service.state import ServiceMachine
+from failover.service.gate import Gate
 
 log = logging.getLogger("failover")
 
@@ -75,7 +76,7 @@ async def run_machine(
         async with open_unwrapping_nursery() as nursery:
             nursery.start_soon(_handle_signals, ending)
             nursery.start_soon(_shut_down, ending, runner, nursery.cancel_scope)
-            url = await nursery.start(serve_requests, gate.respond, bind, port, tls)
+            url = await nursery.start(serve_site, api_site(gate.respond), bind, port, tls)
             log.info("serving HTTP at %s%s", url, " and on all other interfaces" if bind in _WILDCARDS else "")
             while True:
                 try:

@@ -13,6 +13,6 @@
 - `clients/` holds the client libraries, which users copy into their games with `failover sidecar --client
   LANGUAGE`.
 
-The sidecar also serves the status page and the HTTP API, which it imports from `failover.service`. That package
-never imports the sidecar. The protocol is specified in docs/reference/sidecar.md.
+The sidecar also serves the status page and the HTTP API, from `failover.http.member_api`. The protocol is
+specified in docs/reference/sidecar.md.
 """

@@ -16,7 +16,7 @@ from wsproto.events import AcceptConnection, CloseConnection, Event, Message, Pi
 from wsproto.utilities import ProtocolError
 
 from failover import MalformedBytes
-from failover.service.http.messages import HttpError, Request
+from failover.http.messages import HttpError, Request
 
 LINE_SIZE_MAX = 256 * 1024
 RECEIVE_SIZE = 65_536

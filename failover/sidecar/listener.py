@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import hmac
-import logging
 import math
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from typing import Any
 
 import trio
 
 import failover
-from failover.service.http.app_state import RETRY_AFTER
-from failover.service.http.connection import Connection as HttpConnection
-from failover.service.http.messages import HttpError, ProtocolSwitch, Request, Response, Stream
-from failover.service.http.router import Router
+from failover.http.connection import LINGER_S
+from failover.http.connection_limiter import ConnectionLimiter
+from failover.http.member_api.router import Router, api_site
+from failover.http.messages import RETRY_AFTER, HttpError, ProtocolSwitch, Request, Response, Stream
 from failover.sidecar.calls import calls_of
-from failover.sidecar.connections import Connection, TcpConnection, WebSocketConnection, accept_websocket
+from failover.sidecar.connections import (
+    RECEIVE_SIZE,
+    Connection,
+    TcpConnection,
+    WebSocketConnection,
+    accept_websocket,
+)
 from failover.sidecar.game import NONCE_SIZE, Game
-
-log = logging.getLogger("failover")
 
 PROTOCOL = 1
 PATH = "/game"
@@ -32,12 +36,6 @@ PING_TIMEOUT_S = 1.5
 
 If it does not answer in time, the new connection replaces it.
 """
-LINGER_S = 1.0
-"""Seconds to keep a connection open after a fatal error, discarding any input.
-
-Closing at once could reset the connection before the game has read the error message.
-"""
-RECEIVE_SIZE = 65_536
 
 
 class Listener:
@@ -59,49 +57,30 @@ class Listener:
         self._entropy = failover.Surroundings().entropy
         self.game: Game | None = None
         """The connected game, or None."""
-        self._count = 0
         self._game_scope = trio.CancelScope()
         """Cancel this scope to close the connected game's connection."""
         self.router: Router | None = None
         """Handles HTTP requests. None while no member is open."""
+        site = replace(api_site(self._respond), detect_protocol=self._detect_json_lines)
+        self._limiter = ConnectionLimiter(site, CONNECTIONS_MAX)
 
-    async def serve(self, stream: trio.abc.HalfCloseableStream) -> None:
-        """Serve one connection until it closes, or drop it if there are too many."""
-        self._count += 1
-        try:
-            if self._count <= CONNECTIONS_MAX:
-                await self._detect_and_serve(stream)
-            else:
-                await trio.aclose_forcefully(stream)
-        finally:
-            self._count -= 1
+    async def serve(self, stream: trio.abc.Stream) -> None:
+        """Serve one connection until it closes."""
+        await self._limiter.serve(stream)
 
-    async def _detect_and_serve(self, stream: trio.abc.HalfCloseableStream) -> None:
-        received = b""
-        try:
-            async with stream:
-                with trio.move_on_after(HELLO_TIMEOUT_S):
-                    received = bytes(await stream.receive_some(RECEIVE_SIZE))
-                if received.startswith(b"{"):
-                    await self._serve_game(stream, TcpConnection(stream, received))
-                elif received:
-                    await HttpConnection(stream, self._respond, received).run()
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
-            pass  # the client disconnected
-        except Exception:  # a failure on one connection must not stop the member
-            log.exception("unexpected error on a sidecar connection")
+    def _detect_json_lines(self, received: bytes) -> ProtocolSwitch | None:
+        if not received.startswith(b"{"):
+            return None
+        return ProtocolSwitch(b"", lambda stream: self._serve_game(stream, TcpConnection(stream, received)))
 
     async def _respond(self, request: Request) -> Response | Stream | ProtocolSwitch:
         if request.path == PATH:
-            try:
-                socket, answer = accept_websocket(request)
-            except HttpError as refusal:
-                return refusal.response
+            socket, answer = accept_websocket(request)
             return ProtocolSwitch(
                 answer, lambda stream: self._serve_game(stream, WebSocketConnection(stream, socket))
             )
         if self.router is None:
-            return HttpError(503, "the sidecar has not created or joined a cluster yet", RETRY_AFTER).response
+            raise HttpError(503, "the sidecar has not created or joined a cluster yet", RETRY_AFTER)
         return await self.router.respond(request)
 
     async def _serve_game(self, stream: trio.abc.Stream, connection: Connection) -> None:

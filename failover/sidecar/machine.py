@@ -19,13 +19,13 @@ import failover
 from failover.machines.changes import DONE, MALFORMED, reply
 from failover.machines.chunks import ChunkReader, in_chunks
 from failover.machines.coding import Reader, number, sized
-from failover.service.state import ServiceMachine, ServiceView, framed, frames
+from failover.machines.service.state import ServiceMachine, ServiceView, framed, frames
 
 COMMAND, DIGEST = 20, 21
 """The values of a command's first byte: `COMMAND` for a game command, `DIGEST` for a hash of a game's state.
 
-A command with any other first byte is handled by `failover.service.state`. These values are stored in the Raft log
-and must never change.
+A command with any other first byte is handled by `ServiceMachine`. These values are stored in the Raft log and
+must never change.
 """
 TAG_SIZE_MAX = 16
 BODY_SIZE_MAX = 65_000

@@ -14,10 +14,10 @@ from typing import Any
 import trio
 
 import failover
+from failover.http.member_api.member_handlers import to_json_value
 from failover.machines import ABSENT, Absent
 from failover.machines.coding import number
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
-from failover.service.http.member_handlers import to_json_value
 from failover.sidecar import json_text
 from failover.sidecar.calls import Object
 from failover.sidecar.game import ANSWERED, Game

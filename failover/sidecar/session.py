@@ -11,9 +11,9 @@ from typing import Any
 import trio
 
 import failover
+from failover.http.member_api.member_handlers import to_json_value
 from failover.machines import Dictionary
-from failover.service.http.member_handlers import to_json_value
-from failover.service.state import dictionary_of
+from failover.machines.service.state import dictionary_of
 from failover.sidecar.calls import Object
 from failover.sidecar.machine import SidecarMachine
 

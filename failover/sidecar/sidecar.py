@@ -12,13 +12,13 @@ from typing import Any
 import trio
 
 import failover
+from failover.http.member_api.app_state import AppState
+from failover.http.member_api.auth import Auth
+from failover.http.member_api.log_stream import LogStream, open_log
+from failover.http.member_api.queue_handlers import requeue_expired
+from failover.http.member_api.router import Router
+from failover.http.server import listen
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
-from failover.service.http.app_state import AppState
-from failover.service.http.auth import Auth
-from failover.service.http.queue_handlers import requeue_expired
-from failover.service.http.router import Router
-from failover.service.http.server import listen
-from failover.service.log_stream import LogStream, open_log
 from failover.sidecar.calls import calls_of
 from failover.sidecar.game import Game
 from failover.sidecar.game_watch import GRACE_S, GameWatch

@@ -17,9 +17,9 @@ from typing import Any
 import trio
 
 import failover
+from failover.http.member_api.member_handlers import to_json_value
 from failover.machines.tree import Tree, differences
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
-from failover.service.http.member_handlers import to_json_value
 from failover.sidecar import json_text
 from failover.sidecar.calls import Object
 from failover.sidecar.game import Game

@@ -41,23 +41,25 @@ MAY_IMPORT = {
 }
 MAY_IMPORT_BESIDE_PUBLIC = {
     "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
+    "http": ("failover.http", "failover.machines", "failover.node.runtime.trio_tools"),
     "rooms": ("failover.rooms", "failover.machines.coding", "failover.node.runtime.trio_tools"),
     "sidecar": (
         "failover.sidecar",
         "failover.machines",
-        "failover.service.http",
-        "failover.service.log_stream",
-        "failover.service.state",
+        "failover.http",
         "failover.node.runtime.portability",
         "failover.node.runtime.trio_tools",
     ),
     "service": (
         "failover.service",
         "failover.machines",
+        "failover.http",
         "failover.node.runtime.portability",
         "failover.node.runtime.trio_tools",
     ),
 }
+# The HTTP server can serve any site, and must work without the `service` extra.
+ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
 # A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
 # them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
 # sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
@@ -132,6 +134,12 @@ def guest_breaks(tree: ast.AST, package: str) -> Iterator[str]:
             yield f"{package} imports {name}, which is not public"
 
 
+def http_server_breaks(tree: ast.AST) -> Iterator[str]:
+    for name in imported(tree):
+        if within(name, *ONLY_FOR_THE_MEMBER_API):
+            yield f"the HTTP server imports {name}"
+
+
 def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
     for name in imported(tree):
         if name.startswith("failover.") and (name.count(".") > 1 or name.split(".")[1] not in failover.__all__):
@@ -162,6 +170,8 @@ def breaks(path: str, source: str) -> list[str]:
         found += [f"the library imports {name}" for name in imported(tree) if within(name, "demo_game")]
         if parts[1] in MAY_IMPORT_BESIDE_PUBLIC:
             found += guest_breaks(tree, parts[1])
+        if parts[1] == "http" and parts[2] != "member_api":
+            found += http_server_breaks(tree)
     else:
         found += game_breaks(tree, path)
     if parts[0] == "failover" and path not in KNOW_THE_WORLD and parts[1] not in ("testing", "cli", "raft"):
@@ -239,9 +249,14 @@ def test_every_public_name_is_documented():
         ("failover/monitor/page.py", "import pyglet"),
         ("failover/machines/queue.py", "from failover.state.replica import Replica"),
         ("failover/machines/queue.py", "import failover.net.peers"),
-        ("failover/service/state.py", "from failover.node.status import Status"),
-        ("failover/service/state.py", "from failover.sidecar.machine import SidecarMachine"),
+        ("failover/service/gate.py", "from failover.node.status import Status"),
+        ("failover/service/gate.py", "from failover.sidecar.machine import SidecarMachine"),
         ("failover/sidecar/game.py", "from failover.service.command_runner import CommandRunner"),
+        ("failover/sidecar/game.py", "from failover.service import ServiceMachine"),
+        ("failover/http/member_api/app_state.py", "from failover.service.coordinator import Coordinator"),
+        ("failover/http/connection.py", "from failover.http.member_api.routes import ROUTES"),
+        ("failover/http/server.py", "from failover.machines import Dictionary"),
+        ("failover/http/__init__.py", "import prometheus_client"),
         ("demo_game/rules/rules.py", "import failover"),
         ("demo_game/rules/bots.py", "import trio"),
         ("demo_game/rules/land.py", "from pyglet import shapes"),

@@ -11,7 +11,7 @@ from tests.__main__ import ROOT
 DATA_FILES = (
     "failover/py.typed",
     "demo_game/py.typed",
-    "failover/service/page/*.*",
+    "failover/http/member_api/page/*.*",
     "failover/sidecar/clients/*.*",
 )
 

@@ -128,7 +128,7 @@ SIDECAR = Recipe(
     script=Path(__file__).with_name("sidecar_main.py"),
     modules=[f"failover.cli.{command}" for command in SIDECAR_COMMANDS],
     data=[
-        (_LIBRARY / "service" / "page", "failover/service/page"),
+        (_LIBRARY / "http" / "member_api" / "page", "failover/http/member_api/page"),
         (_LIBRARY / "sidecar" / "clients" / "*.*", "failover/sidecar/clients"),
     ],
     excludes=[*_OPTIONAL_IMPORTS, "curses", "lzma", "bz2", "pygments"],

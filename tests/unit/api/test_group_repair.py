@@ -12,11 +12,11 @@ from test_groups import PLACES, SECRET, Disk, Machines
 from world import in_virtual_time, until, voters
 
 import failover
+from failover.http.member_api import recovery_handlers
+from failover.http.messages import HttpError
 from failover.net.addresses import Address
 from failover.net.secrets import SECRETS_MAX
 from failover.node import group_members
-from failover.service.http import recovery_handlers
-from failover.service.http.messages import HttpError
 from tests.tiers import by_tier
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)

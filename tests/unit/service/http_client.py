@@ -16,13 +16,13 @@ import trio
 from trio.testing import memory_stream_pair
 from world import settled, until, voters
 
+from failover.http.connection import Connection
+from failover.http.member_api.app_state import AppState
+from failover.http.member_api.auth import Auth
+from failover.http.member_api.log_stream import open_log
+from failover.http.member_api.queue_handlers import requeue_expired
+from failover.http.member_api.router import Router, api_site
 from failover.service import ServiceMachine
-from failover.service.http.app_state import AppState
-from failover.service.http.auth import Auth
-from failover.service.http.connection import Connection
-from failover.service.http.queue_handlers import requeue_expired
-from failover.service.http.router import Router
-from failover.service.log_stream import open_log
 
 TOKEN = "a-token-for-tests"
 WITH_TOKEN = {"authorization": f"Bearer {TOKEN}"}
@@ -99,11 +99,11 @@ class ServedMember:
     def __init__(self, nursery: trio.Nursery, served: AppState, guard: Auth) -> None:
         self._nursery = nursery
         self.served = served
-        self.site = Router(served, guard)
+        self.site = api_site(Router(served, guard).respond)
 
     def connect(self) -> Client:
         mine, its = memory_stream_pair()
-        self._nursery.start_soon(Connection(its, self.site.respond).run)
+        self._nursery.start_soon(Connection(its, self.site).run)
         return Client(mine)
 
 

@@ -17,10 +17,10 @@ from world import Air, World, in_virtual_time, until, virtual_surroundings
 import failover
 from failover.cli import recovery
 from failover.cli.main import main
+from failover.http.member_api import recovery_handlers
+from failover.http.messages import HttpError
+from failover.machines.service.state import ServiceMachine, dictionary_of, queue_of
 from failover.node.recovery.backup_format import FRAME_SIZE_MAX, BackupHeader, encode_backup, verify_untrusted
-from failover.service.http import recovery_handlers
-from failover.service.http.messages import HttpError
-from failover.service.state import ServiceMachine, dictionary_of, queue_of
 
 in_simulation = pytest.mark.trio(run=in_virtual_time)
 EMPTY = b"".join(encode_backup(BackupHeader(7, 3, 0, 1, 1, ""), ServiceMachine().snapshot()))

@@ -7,7 +7,7 @@ import trio
 from http_client import opened, services
 from world import in_virtual_time
 
-from failover.service.http.conditions import etag
+from failover.http.member_api.conditions import etag
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

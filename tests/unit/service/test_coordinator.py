@@ -18,13 +18,13 @@ from prometheus_client.parser import text_string_to_metric_families
 from world import host_of, in_virtual_time, until
 
 import failover
+from failover.http.member_api.app_state import AppState
+from failover.http.member_api.auth import Auth
+from failover.http.member_api.log_stream import open_log
 from failover.service import ServiceMachine, command_runner, reports
 from failover.service.cluster_file import service_settings
 from failover.service.command_runner import CommandRunner
 from failover.service.coordinator import Coordinator
-from failover.service.http.app_state import AppState
-from failover.service.http.auth import Auth
-from failover.service.log_stream import open_log
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

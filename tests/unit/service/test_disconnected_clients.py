@@ -12,9 +12,10 @@ from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 from world import in_virtual_time, until
 
 import failover
-from failover.service.http.connection import Connection
-from failover.service.http.messages import HttpError
-from failover.service.http.relay import MemberAddress, relay
+from failover.http.connection import Connection
+from failover.http.messages import HttpError
+from failover.http.site import Site
+from failover.service.reverse_proxy import MemberAddress, relay
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -48,7 +49,7 @@ async def connect(request, server, nursery, monkeypatch):
 
     def connect_to_relay():
         ours, theirs = memory_stream_pair()
-        nursery.start_soon(Connection(theirs, respond).run)
+        nursery.start_soon(Connection(theirs, Site(respond)).run)
         return Client(ours)
 
     monkeypatch.setattr(trio, "open_tcp_stream", open_stream)

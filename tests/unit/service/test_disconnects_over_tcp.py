@@ -9,12 +9,12 @@ from http_client import Client
 from world import until
 
 import failover
+from failover.http.connection_limiter import ConnectionLimiter
+from failover.http.member_api.app_state import AppState
+from failover.http.member_api.auth import Auth
+from failover.http.member_api.log_stream import open_log
+from failover.http.member_api.router import Router, api_site
 from failover.service import ServiceMachine
-from failover.service.http.app_state import AppState
-from failover.service.http.auth import Auth
-from failover.service.http.connection_limiter import ConnectionLimiter
-from failover.service.http.router import Router
-from failover.service.log_stream import open_log
 
 
 async def test_a_message_skips_a_disconnected_consumer_and_reaches_a_half_closed_one(nursery):
@@ -22,7 +22,7 @@ async def test_a_message_skips_a_disconnected_consumer_and_reaches_a_half_closed
     async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1", settings=settings) as member:
         with open_log() as logs:
             served = AppState(member, logs)
-            door = ConnectionLimiter(Router(served, Auth("127.0.0.1", None)).respond)
+            door = ConnectionLimiter(api_site(Router(served, Auth("127.0.0.1", None)).respond))
             (listener,) = await nursery.start(partial(trio.serve_tcp, door.serve, 0, host="127.0.0.1"))
             connect = partial(trio.open_tcp_stream, *listener.socket.getsockname())
 

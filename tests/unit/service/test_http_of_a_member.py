@@ -14,12 +14,12 @@ from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 from world import in_virtual_time
 
 import failover
+from failover.http.connection import IDLE_TIMEOUT_S, REQUEST_TIMEOUT_S
+from failover.http.connection_limiter import RESERVE, ConnectionLimiter
+from failover.http.member_api.app_state import WAITING_MAX
+from failover.http.member_api.routes import ROUTES
+from failover.http.request_reader import BODY_SIZE_MAX, HEADERS_SIZE_MAX
 from failover.service import ServiceMachine, serve_http
-from failover.service.http.app_state import WAITING_MAX
-from failover.service.http.connection import IDLE_TIMEOUT_S, REQUEST_TIMEOUT_S
-from failover.service.http.connection_limiter import RESERVE, ConnectionLimiter
-from failover.service.http.request_reader import BODY_SIZE_MAX, HEADERS_SIZE_MAX
-from failover.service.http.routes import ROUTES
 
 virtual = pytest.mark.trio(run=in_virtual_time)
 
@@ -179,7 +179,7 @@ async def connect_limited(world, nursery):
     """Return a function that opens a connection to a server with a limit of two connections."""
     (ann,) = await services(world)
     async with opened(ann) as at_ann:
-        limiter = ConnectionLimiter(at_ann.site.respond, count_max=2)
+        limiter = ConnectionLimiter(at_ann.site, count_max=2)
 
         async def connect():
             mine, its = memory_stream_pair()

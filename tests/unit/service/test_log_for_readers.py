@@ -7,7 +7,7 @@ import logging
 import pytest
 import trio
 
-from failover.service.log_stream import LINES_MAX, open_log
+from failover.http.member_api.log_stream import LINES_MAX, open_log
 
 
 class Kept(logging.Handler):

@@ -10,10 +10,10 @@ import pytest
 from http_client import opened, services
 from world import in_virtual_time
 
-from failover.service.http.auth import Access
-from failover.service.http.messages import EVENTS, JSON
-from failover.service.http.openapi import describe
-from failover.service.http.routes import ROUTES
+from failover.http.member_api.auth import Access
+from failover.http.member_api.openapi import describe
+from failover.http.member_api.routes import ROUTES
+from failover.http.messages import EVENTS, JSON
 
 virtual = pytest.mark.trio(run=in_virtual_time)
 

@@ -8,8 +8,8 @@ from http_client import opened, services
 from world import in_virtual_time
 
 from failover.machines.dictionary_machine import Command
+from failover.machines.service.state import TOPICS
 from failover.service import queue_of
-from failover.service.state import TOPICS
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

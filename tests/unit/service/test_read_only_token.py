@@ -8,8 +8,8 @@ import pytest
 from http_client import TOKEN, opened, services
 from world import in_virtual_time
 
-from failover.service.http.auth import Access, read_only_token
-from failover.service.http.routes import ROUTES
+from failover.http.member_api.auth import Access, read_only_token
+from failover.http.member_api.routes import ROUTES
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 READ_TOKEN = read_only_token(TOKEN)

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover.service.http.messages import HttpError
-from failover.service.http.request_reader import BODY_SIZE_MAX, HEADERS_SIZE_MAX, RequestReader
+from failover.http.messages import HttpError
+from failover.http.request_reader import BODY_SIZE_MAX, HEADERS_SIZE_MAX, RequestReader
 
 TWO = (
     b"PUT /kv/a%20b?x=1&y HTTP/1.1\r\nHost: a\r\nX-Some: thing\r\nTransfer-Encoding: chunked\r\n\r\n"

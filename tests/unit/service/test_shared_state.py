@@ -16,10 +16,10 @@ from failover.machines import dictionary_machine as entries
 from failover.machines import queue_machine
 from failover.machines.changes import DONE, EMPTY, MALFORMED, NOT_HELD, UNMET, read_reply
 from failover.machines.coding import number, sized
+from failover.machines.service.idempotency_cache import KEY_REUSED, IdempotencyCache
+from failover.machines.service.receipts import FINISH, GIVE_BACK, KEEP, pop, receive, settle
+from failover.machines.service.state import DICTIONARY, ONCE, QUEUE, many, split_batch_reply
 from failover.service import ServiceMachine, dictionary_of, queue_of
-from failover.service.idempotency_cache import KEY_REUSED, IdempotencyCache
-from failover.service.receipts import FINISH, GIVE_BACK, KEEP, pop, receive, settle
-from failover.service.state import DICTIONARY, ONCE, QUEUE, many, split_batch_reply
 
 STORED = [json.loads(path.read_text("utf-8")) for path in sorted((Path(__file__).parent / "data").glob("*.json"))]
 """Golden data: commands as earlier versions logged them, their replies, and the resulting snapshot."""

@@ -8,7 +8,7 @@ from http_client import opened, services
 from world import in_virtual_time
 
 from failover.cli.watch_reader import WatchReader
-from failover.service.http.app_state import WAITING_MAX
+from failover.http.member_api.app_state import WAITING_MAX
 
 virtual = pytest.mark.trio(run=in_virtual_time)
 

@@ -9,8 +9,8 @@ from http_client import TOKEN, WITH_TOKEN, opened, services
 from world import in_virtual_time, until
 
 import failover
-from failover.service.http.auth import Access, Auth
-from failover.service.http.messages import HttpError, Request
+from failover.http.member_api.auth import Access, Auth
+from failover.http.messages import HttpError, Request
 
 
 def status(access=Access.USERS, bind="127.0.0.1", token=TOKEN, **headers):

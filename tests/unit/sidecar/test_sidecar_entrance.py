@@ -15,7 +15,7 @@ from wsproto.events import AcceptConnection, BytesMessage, CloseConnection, Ping
 
 from failover.sidecar.connections import WebSocketConnection
 from failover.sidecar.game_watch import GRACE_S, GameWatch
-from failover.sidecar.listener import HELLO_TIMEOUT_S, Listener
+from failover.sidecar.listener import CONNECTIONS_MAX, HELLO_TIMEOUT_S, Listener
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
 
 TOKEN = "0123456789abcdef"
@@ -46,13 +46,14 @@ class Socket:
         return json.loads((await self.next()).data)
 
 
+async def on_connect(game, decides):
+    await trio.lowlevel.checkpoint()
+
+
 @pytest.fixture
 async def socket(nursery):
-    async def came(game, decides):
-        await trio.lowlevel.checkpoint()
-
     mine, its = memory_stream_pair()
-    nursery.start_soon(Listener(TOKEN, came, lambda: None).serve, its)
+    nursery.start_soon(Listener(TOKEN, on_connect, lambda: None).serve, its)
     socket = Socket(mine)
     await socket.begin()
     return socket
@@ -104,6 +105,28 @@ async def test_a_client_without_the_token_is_disconnected(nursery, said):
     with trio.fail_after(HELLO_TIMEOUT_S + 1):
         while await mine.receive_some():
             pass
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_idle_http_connections_neither_lock_out_nor_displace_the_game(nursery):
+    listener = Listener(TOKEN, on_connect, lambda: None)
+
+    async def connect(data):
+        mine, its = memory_stream_pair()
+        nursery.start_soon(listener.serve, its)
+        await mine.send_all(data)
+        return await mine.receive_some()
+
+    async def fill_with_idle_connections():
+        for _ in range(CONNECTIONS_MAX):
+            assert (await connect(b"GET /live HTTP/1.1\r\nhost: localhost\r\n\r\n")).startswith(b"HTTP/1.1 503 ")
+        await trio.sleep(2)  # long enough to count as idle
+
+    await fill_with_idle_connections()
+    assert json.loads(await connect(HELLO.encode() + b"\n")) == WELCOME
+    await trio.sleep(2)
+    await fill_with_idle_connections()
+    assert listener.game is not None
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,65 @@
+"""Limits the number of concurrent HTTP connections without locking out health checks."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import replace
+
+import trio
+
+from failover.http.connection import Connection
+from failover.http.messages import RETRY_AFTER, HttpError, ProtocolSwitch, Request, Response, Stream
+from failover.http.site import Site
+
+log = logging.getLogger("failover")
+
+CONNECTIONS_MAX = 512
+"""Maximum number of concurrent HTTP connections, not counting the reserve."""
+RESERVE = 64
+"""Number of additional connections, each of which may make one health check."""
+EVICTABLE_AFTER_S = 1.0
+"""Seconds that a connection must have waited for a request before a new connection may replace it."""
+
+
+class ConnectionLimiter:
+    """Serves a limited number of concurrent HTTP connections.
+
+    At the limit, a new connection replaces the one that has been waiting longest for a complete request. If all
+    are in use, it goes into a reserve, where a health check is answered and any other request gets 503.
+    """
+
+    def __init__(self, site: Site, count_max: int = CONNECTIONS_MAX) -> None:
+        self._site = site
+        self._reserve_site = replace(site, respond=self._respond_to_probe, detect_protocol=None)
+        self._count_max = count_max
+        self._regular: list[Connection] = []
+        self._reserve: list[Connection] = []
+
+    async def serve(self, stream: trio.abc.Stream) -> None:
+        """Serve one connection until it closes."""
+        if len(self._regular) >= self._count_max:
+            oldest = min(self._regular, key=lambda each: each.idle_since)
+            if trio.current_time() - oldest.idle_since >= EVICTABLE_AFTER_S:
+                self._regular.remove(oldest)
+                oldest.abort()
+        if len(self._regular) < self._count_max:
+            pool, connection = self._regular, Connection(stream, self._site)
+        else:
+            pool, connection = self._reserve, Connection(stream, self._reserve_site)
+            if len(pool) >= RESERVE:
+                pool.pop(0).abort()
+        pool.append(connection)
+        try:
+            await connection.run()
+        except Exception:  # a failure on one connection must not stop the member
+            log.exception("unexpected error on an HTTP connection")
+        finally:
+            if connection in pool:
+                pool.remove(connection)
+
+    async def _respond_to_probe(self, request: Request) -> Response | Stream | ProtocolSwitch:
+        request.is_last = True
+        if request.path in self._site.probe_paths:
+            return await self._site.respond(request)
+        message = f"the limit of {self._count_max} concurrent connections has been reached"
+        raise HttpError(503, message, RETRY_AFTER)
