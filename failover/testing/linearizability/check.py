@@ -29,7 +29,7 @@ from failover.testing.linearizability.models import Model
 from failover.testing.linearizability.search import Search
 
 STEPS_MAX = 500_000
-"""Default limit on calls to `Model.apply` in one check. Reaching it takes a few seconds."""
+"""Default limit on calls to `Model.apply` before a check is undecided. Reaching it takes a few seconds."""
 EXPLAINING_STEPS_MAX = 50_000
 """Limit on calls to `Model.apply` in each of the extra searches that explain a violation.
 
@@ -87,26 +87,30 @@ def check_linearizable(operations: Iterable[Operation], model: Model, *, steps_m
     """Check whether a history is linearizable with respect to a sequential model.
 
     Independent partitions of the state, such as the keys of a store, are checked one after another. The check
-    stops as soon as it finds a violation or reaches the step limit.
+    stops as soon as it finds a violation. If it reaches the step limit, it goes on to the remaining partitions,
+    which may still contain a violation. Those share a second allowance of `steps_max` steps.
 
     Args:
         operations: A `History`, or an iterable of its operations.
         model: The sequential specification that defines the correct replies.
-        steps_max: The step limit, in calls to `Model.apply`. At this limit, the result is `UNDECIDED`.
+        steps_max: The step limit, in calls to `Model.apply`. At this limit, the result is `UNDECIDED`, unless a
+            later partition contains a violation.
 
     Returns:
         A `Verdict` with the result, and with an explanation if the check did not pass.
     """
     steps, undecided = 0, ""
-    for part, members in _parts(operations, model):
-        search = Search(members, model, steps_max - steps)
+    parts = _parts(operations, model)
+    for number, (part, members) in enumerate(parts):
+        # Divide the second allowance evenly, so that another hard partition cannot use all of it.
+        allowance = (2 * steps_max - steps) // (len(parts) - number) if undecided else steps_max - steps
+        search = Search(members, model, allowance)
         found = search.run()
         steps += search.steps
         if found is False:
             return _explain_violation(part, members, model, steps, min(steps_max, EXPLAINING_STEPS_MAX))
-        if found is None:
+        if found is None and not undecided:
             undecided = f"undecided after {steps} steps{_named(part)}: {len(members)} operations"
-            break
     return Verdict(Result.UNDECIDED if undecided else Result.LINEARIZABLE, steps, undecided)
 
 

@@ -281,6 +281,17 @@ def test_exceeding_the_step_limit_is_undecided_and_not_a_success():
         verdict.require()
 
 
+@pytest.mark.parametrize(("read", "result"), [(1, Result.UNDECIDED), (2, Result.VIOLATED)])
+def test_undecided_partitions_do_not_hide_a_violation_in_a_later_one(read, result):
+    spans = [Span(0, 100, Put(key, number), ANY_REPLY) for key in "abc" for number in range(14)]
+    spans += [Span(101, 102, Get(key), "nothing like it") for key in "abc"]
+    spans += [Span(103, 104, Put("d", 1), ANY_REPLY), Span(105, 106, Get("d"), read)]
+    verdict = check_linearizable(history_of(*spans), MAP, steps_max=2000)
+    assert verdict.result is result
+    assert ("partition 'd'" in verdict.explanation) is (result is Result.VIOLATED)
+    assert verdict.steps < 4200
+
+
 def test_partitions_are_checked_independently():
     """Checked together, these operations would have 2**40 subsets."""
     spans = [Span(0, 100, Put(f"key {key}", value), ANY_REPLY) for key in range(20) for value in range(2)]
