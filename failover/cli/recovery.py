@@ -17,7 +17,8 @@ import click
 
 import failover
 from failover.cli.cluster import default_folder, read_cluster_file
-from failover.cli.cluster_client import Client, member_options
+from failover.cli.cluster_client import TIMEOUT_S, Client, Unavailable, member_options
+from failover.http.member_api.member_handlers import STILL_STOPPING, STOP_WAIT_S
 from failover.machines.service.state import ServiceMachine
 from failover.node.recovery.backup_format import verify_untrusted
 from failover.service.machine import STORAGE
@@ -152,7 +153,8 @@ def recover(file: Path, at: str | None, yes: bool, accept_loss: bool) -> None:
 def remove(file: Path, at: str | None, machine: str) -> None:
     """Permanently remove MACHINE from the cluster.
 
-    MACHINE is a member's name or ID.
+    MACHINE is a member's name or ID. If it is the host, it first stops its command, which gets the full
+    --stop-within period.
     """
     client = Client(file, at)
     status = json.loads(client.fetch("GET", "/status"))
@@ -164,9 +166,20 @@ def remove(file: Path, at: str | None, machine: str) -> None:
             f"{len(found)} members have the name or ID {machine}; pass a member ID from `failover status --json`"
         )
     try:
-        client.fetch("POST", f"/members/{found[0]}/remove", b"")
+        _request_removal(client, found[0])
     except click.ClickException:
         # The member may not have noticed yet that the quorum was lost when it reported its status above.
         if json.loads(client.fetch("GET", "/status"))["host"] is None:
             raise click.ClickException(f"the removal of {machine} was not confirmed: {_NO_HOST}") from None
         raise
+
+
+def _request_removal(client: Client, member: str) -> None:
+    """Request the removal, and repeat the request for as long as the member's command is still stopping."""
+    while True:
+        try:
+            client.fetch("POST", f"/members/{member}/remove", b"", timeout_s=STOP_WAIT_S + TIMEOUT_S)
+            return
+        except Unavailable as error:
+            if error.message != STILL_STOPPING:
+                raise

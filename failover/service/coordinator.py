@@ -23,7 +23,17 @@ from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service import health
 from failover.service.command_runner import CommandRunner
 from failover.service.metrics import service_metrics
-from failover.service.reports import FAILED, NO_COMMAND, Order, OrderAnswer, Report, decode, encode, shorten
+from failover.service.reports import (
+    FAILED,
+    NO_COMMAND,
+    STOPPED,
+    Order,
+    OrderAnswer,
+    Report,
+    decode,
+    encode,
+    shorten,
+)
 
 log = logging.getLogger("failover")
 
@@ -33,6 +43,8 @@ REPORT_INTERVAL_S = 1.0
 ORDER_TIMEOUT_S = 5.0
 HAND_OVER_TIMEOUT_S = 3.0
 """If the host still has its role this many seconds after a hand-over began, it starts its command again."""
+REMOVAL_TIMEOUT_S = 5.0
+"""If a host has not been removed this many seconds after stopping its command for that, it starts it again."""
 NOT_HOSTING = "the host has just changed; try again"
 VOTERS_STEADY_S = 3.0
 """A machine that has just been killed still counts as connected for up to this many seconds."""
@@ -183,6 +195,24 @@ class Coordinator:
         """Have the host stop its command, with the full grace period, and then start it again unless paused."""
         await self._order(Order(_new_order_id(), False))
 
+    async def prepare_removal(self, member: failover.MemberId) -> None:
+        """If `member` runs the command, have it stop the command with the full grace period, and wait for that.
+
+        A removed host loses its lease, so its supervisor would otherwise kill the command early.
+        """
+        status, report = self.member.status(), self.report_of(member)
+        is_only_voter = sum(each.votes for each in status.members) == 1  # its removal will be refused
+        if member != status.host or is_only_voter or report is None or report.state == NO_COMMAND:
+            return
+        try:
+            await self._order(Order(_new_order_id(), True, is_removal=True))
+        except (failover.NotHost, failover.Refused):
+            return  # the host has failed or changed, or runs an earlier release; that must not block its removal
+        while self.member.status().host == member and (report := self.report_of(member)) is not None:
+            if report.state == STOPPED:
+                return
+            await trio.sleep(POLL_INTERVAL_S)
+
     async def _order(self, order: Order) -> None:
         host = self.member.status().host
         if host is None:
@@ -207,7 +237,7 @@ class Coordinator:
         if self._hosting is None:
             return NOT_HOSTING
         successor = None
-        if order.is_hand_over:
+        if order.is_hand_over and not order.is_removal:
             if order.to == self.member.id:
                 return ""
             successors = [each for each in self._successors() if order.to in (None, each)]
@@ -220,17 +250,20 @@ class Coordinator:
         elif self._runner is None:
             return "the host has no command to restart"
         self._accepted = order.id
-        self._hosting.start_soon(self._execute, successor)
+        self._hosting.start_soon(self._execute, successor, order.is_removal)
         return ""
 
-    async def _execute(self, successor: failover.MemberId | None) -> None:
+    async def _execute(self, successor: failover.MemberId | None, is_removal: bool) -> None:
         """Stop the command, and hand over to `successor` unless it is None. Losing the host role cancels this."""
         try:
             if self._runner is not None:
-                log.info("stopping %s for a %s", self._runner.name, "hand-over" if successor else "restart")
+                purpose = "removal" if is_removal else "hand-over" if successor else "restart"
+                log.info("stopping %s for a %s", self._runner.name, purpose)
                 await self._runner.hold()
             if successor is not None:
                 await self._transfer(successor)
+            elif is_removal:
+                await trio.sleep(REMOVAL_TIMEOUT_S)
         finally:
             if self._runner is not None:
                 self._runner.release()

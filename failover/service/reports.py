@@ -51,12 +51,14 @@ class Report:
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """Asks the host to stop its command gracefully, and then to restart it or to hand over."""
+    """Asks the host to stop its command gracefully, and then to restart it, hand over or await its removal."""
 
     id: bytes
     is_hand_over: bool
     to: bytes | None = None
     """The member ID of the new host, or None to let the host choose."""
+    is_removal: bool = False
+    """Whether the host is about to be removed. A host of an earlier release ignores this, and hands over."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -39,11 +39,11 @@ class Office:
     def ask(self, name: str, command: str, *arguments: str) -> str:
         return self.do(command, self.file, "--at", f"127.0.0.1:{self.ports[name] + 1}", *arguments)
 
-    def start(self, *names: str, options: tuple[str, ...] = ()) -> None:
+    def start(self, *names: str, options: tuple[str, ...] = (), subcommand: str = "member") -> None:
         for name in names:
             place = ["--port", str(self.ports[name]), "--name", name, "--folder", str(self.folder / name)]
             with (self.folder / f"{name}.log").open("ab") as log:
-                command = [*FAILOVER, "member", self.file, *place, *options]
+                command = [*FAILOVER, subcommand, self.file, *place, *options]
                 self.running[name] = subprocess.Popen(command, stderr=log, stdout=log)
 
     def stop(self, *names: str, by: int = signal.SIGTERM) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import re
 import signal
+import sys
 import threading
 import tomllib
 from pathlib import Path
@@ -16,21 +17,36 @@ from failover.cli.cluster_client import Client
 from failover.cli.main import main
 from tests.processes.office import MACHINES, Office
 from tests.processes.ports import free_ports
-from tests.waiting import wait_for
+from tests.tiers import long
+from tests.waiting import DEADLINE_S, wait_for
+
+SLOW_TO_STOP = """
+import os, pathlib, signal, sys, time
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+state = pathlib.Path(sys.argv[1], os.environ["FAILOVER_MEMBER"] + ".state")
+state.write_text("running")
+signal.sigwait([signal.SIGTERM])
+time.sleep(4)
+state.write_text("finished")
+"""
+"""A command that takes longer than any lease to shut down."""
 
 
 @pytest.fixture
-def office(tmp_path):
+def stopped_office(tmp_path):
     office = Office(tmp_path)
-    try:
-        office.start(*MACHINES)
-        until_whole(office)
-        yield office
-    finally:
-        for process in office.running.values():
-            process.kill()
-            process.wait()
+    yield office
+    for process in office.running.values():
+        process.kill()
+        process.wait()
     assert not [log.name for log in tmp_path.glob("*.log") if "ticket" in log.read_text()]
+
+
+@pytest.fixture
+def office(stopped_office):
+    stopped_office.start(*MACHINES)
+    until_whole(stopped_office)
+    return stopped_office
 
 
 def until_whole(office: Office) -> dict:
@@ -156,3 +172,25 @@ def test_a_machine_is_replaced_and_a_rolling_restart_grows_the_cluster_and_rotat
     assert until_whole(office)["epoch"]["term"] > epoch
     office.stop("ann", "ben", by=signal.SIGKILL)
     wait_for(lambda: attempt(office, "finn", "get", "kept").stdout == "yes", "the other three to serve the key")
+
+
+@pytest.mark.parametrize("through", ["the host", *long("a follower")])
+def test_a_removed_host_gives_its_command_the_full_grace_period(stopped_office, through):
+    office = stopped_office
+    command = (sys.executable, "-c", SLOW_TO_STOP, str(office.folder))
+    office.start(*MACHINES, subcommand="run", options=("--stop-within", str(DEADLINE_S), "--", *command))
+
+    def state_of(name: str) -> str:
+        path = office.folder / f"{name}.state"
+        return path.read_text() if path.exists() else ""
+
+    def running_host() -> str | None:
+        host = until_whole(office)["name"]
+        return host if state_of(host) == "running" else None
+
+    host = wait_for(running_host, "the command to start")
+    others = [name for name in MACHINES if name != host]
+    office.ask(host if through == "the host" else others[0], "remove", host)
+    assert office.running.pop(host).wait(DEADLINE_S) == 1
+    assert state_of(host) == "finished"
+    assert wait_for(running_host, "the command to start on another machine") in others

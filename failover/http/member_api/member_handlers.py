@@ -21,6 +21,9 @@ from failover.machines.service.state import PAUSED, TOPICS
 
 CONFIRM_TIMEOUT_S = 5.0
 """Seconds that `GET /status?confirm` waits for the host. This exceeds a service's longest election timeout."""
+STOP_WAIT_S = 60.0
+"""Seconds that one request to remove the host waits for its command. A grace period can outlast any request."""
+STILL_STOPPING = "the host's command is still stopping; repeat the request to remove the host"
 
 
 async def is_host(app: AppState, _: Request, path: str) -> Response:
@@ -106,7 +109,13 @@ def _coordinator(app: AppState) -> ServiceControl:
 
 async def remove(app: AppState, _: Request, path: str) -> Response:
     """Handle `POST /members/{id}/remove`: remove a member from the cluster permanently."""
-    await app.member.remove(_find_member(app, path))
+    member = _find_member(app, path)
+    if app.coordinator is not None:
+        with trio.move_on_after(STOP_WAIT_S) as waiting:
+            await app.coordinator.prepare_removal(member)
+        if waiting.cancelled_caught:
+            raise HttpError(503, STILL_STOPPING, RETRY_AFTER)
+    await app.member.remove(member)
     return json_response({"success": True})
 
 

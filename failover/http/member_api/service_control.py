@@ -36,3 +36,6 @@ class ServiceControl(Protocol):
 
     async def restart(self) -> None:
         """Have the host restart its command."""
+
+    async def prepare_removal(self, member: failover.MemberId) -> None:
+        """If `member` runs the command, have it stop the command, and wait until the command has exited."""

@@ -18,6 +18,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from world import host_of, in_virtual_time, until
 
 import failover
+from failover.http.member_api import member_handlers
 from failover.http.member_api.app_state import AppState
 from failover.http.member_api.auth import Auth
 from failover.http.member_api.log_stream import open_log
@@ -190,6 +191,36 @@ async def test_a_hand_over_to_a_machine_without_a_command_is_refused(service):
     assert await service.follower().post("/hand-over?to=m1") == 409
     await trio.sleep(10)
     assert (len(service.runs), service.running()) == (1, ["m0"])
+
+
+@pytest.mark.parametrize("others", ["server", None])
+async def test_removing_the_host_lets_the_command_finish(service, others):
+    host, follower, _ = await service.start("server", others, others)
+    assert await follower.post("/members/m0/remove") == 200
+    await trio.sleep(20)
+    assert [run.status for run in service.runs] == ([1, None] if others else [1])
+    assert host.player.member.id not in [each.member for each in follower.player.member.status().members]
+
+
+async def test_a_removal_that_outlasts_one_request_can_be_repeated(service, monkeypatch):
+    monkeypatch.setattr(member_handlers, "STOP_WAIT_S", 0.7 * SHUTDOWN_S)
+    _, follower, _ = await service.start("server", "server", "server")
+    assert [await follower.post("/members/m0/remove") for _ in range(2)] == [503, 200]
+    assert service.runs[0].status == 1
+
+
+async def test_a_host_that_has_just_failed_can_be_removed(service):
+    host, follower, _ = await service.start("server", "server", "server")
+    service.unplug(host)
+    assert await follower.post("/members/m0/remove") == 200
+
+
+@pytest.mark.parametrize(("size", "name", "status"), [(3, "m2", 200), (1, "m0", 409)])
+async def test_removing_a_follower_or_the_only_voter_leaves_the_command_running(service, size, name, status):
+    host, *_ = await service.start(*["server"] * size)
+    assert await host.post(f"/members/{name}/remove") == status
+    await trio.sleep(10)
+    assert [run.status for run in service.runs] == [None]
 
 
 async def test_a_confirmed_status_does_not_name_a_host_that_has_just_failed(service):
