@@ -12,7 +12,7 @@ from failover.testing.simulation.schedule import FaultSchedule
 from failover.testing.simulation.world import Program
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.report import Row, at_least
-from tests.core_simulation.simulation import CoreSimulation
+from tests.simulation.support.core.simulation import CoreSimulation
 
 MEMBERS = 5
 SIMULATED_S = 60.0

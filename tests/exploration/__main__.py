@@ -13,11 +13,11 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.exploration.model import Model
-from tests.exploration.models import BY_NAME, MODELS
-from tests.exploration.planted import PLANTED, Planted
-from tests.exploration.search import Found, Search
-from tests.exploration.story import format_trace
+from tests.exploration.support.model import Model
+from tests.exploration.support.models import BY_NAME, MODELS
+from tests.exploration.support.planted import PLANTED, Planted
+from tests.exploration.support.search import Found, Search
+from tests.exploration.support.traces import format_trace
 
 PLANTED_STATES_MAX = 3_000_000
 

@@ -12,7 +12,7 @@ import tempfile
 import traceback
 from pathlib import Path
 
-from tests.fuzz import running
+from tests.fuzz.support import running
 
 FOUND = Path(__file__).parents[2] / "build" / "fuzz"
 
@@ -64,7 +64,7 @@ def parse(words: list[str]) -> argparse.Namespace:
 
 def replay(path: Path) -> bool:
     """Run a saved input and return True if it passes. The file name up to the first hyphen selects the target."""
-    from tests.fuzz.targets import PLANTED, TARGETS  # not instrumented
+    from tests.fuzz.targets.table import PLANTED, TARGETS  # not instrumented
 
     logging.disable(logging.CRITICAL)
     name = path.name.partition("-")[0]

@@ -12,7 +12,7 @@ from failover.messages import JoinRequest
 from failover.node.dispatcher import Dispatcher
 from failover.raft.messages import Message
 from failover.state import replica
-from tests.fuzz.targets import TARGETS
+from tests.fuzz.targets.table import TARGETS
 
 
 def drops_in_silence(self: Dispatcher, sender: Any, message: object) -> None:

@@ -1,6 +1,7 @@
 """Real members on slow, lossy links survive a host crash and address changes.
 
-`python -m tests.lab` measures commit latency on such links, and tests/simulation/test_calm.py bounds it.
+`python -m tests.lab` measures commit latency on such links, and tests/simulation/test_commit_latency.py
+bounds it.
 """
 
 from __future__ import annotations

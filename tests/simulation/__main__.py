@@ -12,11 +12,11 @@ import sys
 import time
 from pathlib import Path
 
-from tests.simulation import calm
-from tests.simulation.levels import CALM, LEVELS, Variation
-from tests.simulation.runs import Mixture, Run, last_lines, run_all, run_seed
-from tests.simulation.shrink import shrink
-from tests.simulation.tally import CONSOLE, Tally, show_failure, show_planted
+from tests.simulation.support import spurious_migrations
+from tests.simulation.support.levels import CALM, LEVELS, Variation
+from tests.simulation.support.runs import Mixture, Run, last_lines, run_all, run_seed
+from tests.simulation.support.shrink import shrink
+from tests.simulation.support.tally import CONSOLE, Tally, show_failure, show_planted
 
 SEED_MAX = 10**9
 
@@ -24,7 +24,7 @@ SEED_MAX = 10**9
 def main() -> int:
     """Run the command and return its exit status."""
     if any(word.startswith("--calm-hours") for word in sys.argv):
-        return calm.main(sys.argv[1:])
+        return spurious_migrations.main(sys.argv[1:])
     arguments = parse()
     if arguments.planted:
         return 0 if show_planted() else 1

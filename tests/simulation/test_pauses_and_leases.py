@@ -11,7 +11,7 @@ import trio
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.process import PlannedPause
 from failover.testing.simulation.simulated_network import Link
-from tests.simulation.stories import ask, cut_off, host_of, log_of, play, quiet
+from tests.simulation.support.scenarios import ask, cut_off, host_of, log_of, play, quiet
 
 
 @pytest.mark.parametrize("point", range(12))

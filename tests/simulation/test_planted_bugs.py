@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from failover.raft.core import Core
-from tests.core_simulation.plan import KINDS, Plan
-from tests.core_simulation.trial import Trial
-from tests.simulation.planted import BUGS, SEEDS_MAX, look_for
+from tests.simulation.support.core.plan import KINDS, Plan
+from tests.simulation.support.core.trial import Trial
+from tests.simulation.support.core_bugs import BUGS, SEEDS_MAX, look_for
 from tests.tiers import long
 
 LUCKY_SEEDS = {

@@ -7,7 +7,7 @@ from __future__ import annotations
 import pytest
 
 from tests.exploration.__main__ import explore
-from tests.exploration.models import MODELS
+from tests.exploration.support.models import MODELS
 
 
 @pytest.mark.parametrize("model", MODELS, ids=lambda model: model.name)

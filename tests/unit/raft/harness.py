@@ -28,7 +28,7 @@ from failover.raft.messages import (
 from failover.raft.timing import Timing
 from failover.settings import Settings
 from failover.testing.simulation.simulated_disk import DurableState
-from tests.core_driver.driver import DiskJob, Driver, Messages
+from tests.simulation.support.core.driver import DiskJob, Driver, Messages
 
 A, B, C, D, E = (MemberId(name) for name in (b"a", b"b", b"c", b"d", b"e"))
 THREE = Membership(frozenset((A, B, C)))

@@ -15,8 +15,8 @@ from failover.raft.effects import Effects, Write
 from failover.raft.messages import Entry
 from failover.raft.status import Role
 from failover.testing.simulation.simulated_disk import DurableState
-from tests.core_driver import world as shared
-from tests.core_driver.driver import DiskJob, Messages
+from tests.simulation.support.core import world as shared
+from tests.simulation.support.core.driver import DiskJob, Messages
 
 if TYPE_CHECKING:
     from script_world import World

@@ -21,7 +21,7 @@ from failover.raft.messages import Heartbeat, HeartbeatResponse, InstallSnapshot
 from failover.raft.timing import Timing
 from failover.testing.checkers import NoProgress
 from failover.testing.simulation.simulated_disk import DurableState
-from tests.core_driver.world import TRANSFER_TIMEOUT_S, CoreWorld
+from tests.simulation.support.core.world import TRANSFER_TIMEOUT_S, CoreWorld
 
 DELAY_S = 0.001
 """The network latency of every message, in seconds."""

@@ -9,7 +9,7 @@ from failover.raft.effects import StopReason
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, HandOver, Heartbeat, HeartbeatResponse, Release
 from failover.raft.status import Role
-from tests.core_simulation.simulation import CoreSimulation
+from tests.simulation.support.core.simulation import CoreSimulation
 
 WITNESSED = Membership(frozenset((A, B, C)), witnesses=frozenset((C,)))
 """A and B are players; C is a witness."""

@@ -32,8 +32,8 @@ from failover.testing.checkers import (
     Violation,
     quorum_of,
 )
-from tests.core_simulation.promise_checkers import PromisesKept
-from tests.core_simulation.rule_checkers import (
+from tests.simulation.support.core.promise_checkers import PromisesKept
+from tests.simulation.support.core.rule_checkers import (
     OrderOfMemberships,
     OwnTermCommits,
     Reads,

@@ -1,0 +1,160 @@
+"""A common interface to the two simulators: "core" runs bare Raft cores, and "stack" runs complete members.
+
+A `Variation` reduces the run that a seed generates: it can shorten the fault phase, disable faults, or start with
+fewer members. Every variation can be expressed as command-line options, so every run can be replayed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from failover.testing.simulation.faults import FaultKind
+from failover.testing.simulation.faults import Faults as StackFaults
+from failover.testing.simulation.simulated_network import Link
+from failover.testing.simulation.trial import FAULT_PHASE_S as STACK_STORMY_S
+from failover.testing.simulation.trial import ClusterTrial, TrialResult
+from tests.simulation.support.core.plan import FAULT_WEIGHTS, Plan
+from tests.simulation.support.core.simulation import Faults as CoreFaults
+from tests.simulation.support.core.trial import FAULT_PHASE_S, Trial
+
+CALM = ("loss", "double", "late", "disk", "clocks")
+"""Background faults of the network, disks and clocks that `--calm` can disable."""
+Trace = Callable[[str], None]
+
+
+@dataclass(frozen=True)
+class Variation:
+    """Overrides that reduce the run generated from a seed."""
+
+    seconds: float | None = None
+    """Length of the fault phase, or None for the simulator's default."""
+    without: frozenset[str] = frozenset()
+    """Kinds of scheduled faults that are disabled."""
+    calm: frozenset[str] = frozenset()
+    """Background faults that are disabled; a subset of `CALM`."""
+    members: int | None = None
+    """Initial number of members, or None to let the seed decide."""
+
+    def options(self) -> str:
+        """Return the command-line options that select this variation, each preceded by a space."""
+        words = []
+        if self.seconds is not None:
+            words.append(f"--seconds {self.seconds:g}")
+        for name, chosen in (("without", self.without), ("calm", self.calm)):
+            if chosen:
+                words.append(f'--{name} "{",".join(sorted(chosen))}"')
+        if self.members is not None:
+            words.append(f"--members {self.members}")
+        return "".join(f" {word}" for word in words)
+
+
+class Runnable(Protocol):
+    """The interface shared by `Trial` and `ClusterTrial`."""
+
+    def run(self) -> TrialResult: ...
+
+
+@dataclass(frozen=True)
+class Level:
+    """One of the two simulators, with its faults and the coverage expected of it."""
+
+    name: str
+    stormy_s: float
+    """Default length of the fault phase."""
+    strokes: tuple[str, ...]
+    """Names of the faults that the simulator can schedule."""
+    must_occur: tuple[str, ...]
+    """Counters that must be nonzero after `seeds_to_occur` runs; otherwise the runs have tested too little."""
+    seeds_to_occur: int
+    make: Callable[[int, Variation, Trace | None], Runnable]
+    members: Callable[[int], int]
+    """Returns the initial number of members for a seed."""
+
+
+def core_plan(seed: int, variation: Variation) -> Plan:
+    """Generate the plan for a seed and apply the variation to it."""
+    plan = Plan.draw(seed)
+    quiet = CoreFaults()
+    faults, calm = plan.faults, variation.calm
+    faults = replace(
+        faults,
+        loss=0.0 if "loss" in calm else faults.loss,
+        double=0.0 if "double" in calm else faults.double,
+        late=0.0 if "late" in calm else faults.late,
+        disk_s=quiet.disk_s if "disk" in calm else faults.disk_s,
+        clock_rates=quiet.clock_rates if "clocks" in calm else faults.clock_rates,
+    )
+    strokes = {stroke: weight for stroke, weight in plan.strokes.items() if stroke not in variation.without}
+    if variation.members is not None:
+        plan = replace(plan, voters=min(plan.voters, variation.members), learners=0)
+    return replace(plan, faults=faults, strokes=strokes)
+
+
+def core_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
+    return Trial(seed, plan=core_plan(seed, variation), stormy_s=variation.seconds or FAULT_PHASE_S, trace=trace)
+
+
+def core_members(seed: int) -> int:
+    plan = Plan.draw(seed)
+    return plan.voters + plan.learners
+
+
+def stack_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
+    faults, quiet, calm = StackFaults.draw(seed), Link(), variation.calm
+    link = replace(
+        faults.link,
+        loss=quiet.loss if "loss" in calm else faults.link.loss,
+        double=quiet.double if "double" in calm else faults.link.double,
+        late=quiet.late if "late" in calm else faults.link.late,
+    )
+    faults = replace(
+        faults.without(*(stroke for stroke in FaultKind if stroke.value in variation.without)),
+        link=link,
+        disk_s=None if "disk" in calm else faults.disk_s,
+        files=0.0 if "disk" in calm else faults.files,
+        clock_rates=(1.0,) if "clocks" in calm else faults.clock_rates,
+    )
+    stormy_s = variation.seconds or STACK_STORMY_S
+    return ClusterTrial(seed, faults=faults, members=variation.members, stormy_s=stormy_s, trace=trace)
+
+
+def stack_members(seed: int) -> int:
+    return ClusterTrial(seed).members
+
+
+LEVELS = {
+    "core": Level(
+        "core",
+        FAULT_PHASE_S,
+        (*FAULT_WEIGHTS, "reach one and crash"),
+        (
+            "proposed", "crashed", "restarted", "host crashed", "host cut off", "all others restarted",
+            "everybody crashed", "paused", "host paused", "partitioned", "cut one way", "link cut", "disk stalled",
+            "lost", "doubled", "late", "hand-over begun", "membership changed", "snapshot taken",
+            "snapshot installed", "snapshot transfer failed", "stopped: handed over", "stopped: lease lost",
+            "stopped: closed", "read answered", "reached one and crashed", "crashed after a vote",
+            "crashed after an answer", "entries lost", "sick: dead", "sick: mute", "sick: deaf",
+            "sick: cut off", "sick: reaches one",
+        ),
+        150,
+        core_trial,
+        core_members,
+    ),
+    "stack": Level(
+        "stack",
+        STACK_STORMY_S,
+        tuple(stroke.value for stroke in FaultKind),
+        (
+            *(stroke.value for stroke in FaultKind), "restarted", "crashed in a step", "crashed while writing",
+            "crashed in a job of the disk", "disk full", "elected", "membership changed", "snapshot sent",
+            "restored from a snapshot", "joining", "left", "removed", "lost", "doubled", "late", "BecomeHost",
+            "HostChanged", "MemberJoined", "MemberLeft", "QuorumLost", "QuorumRegained", "Stopped",
+            "stopped: handed over", "stopped: lease lost", "paused in a step", "answered late",
+        ),
+        60,
+        stack_trial,
+        stack_members,
+    ),
+}  # fmt: skip
