@@ -45,7 +45,7 @@ def explore(model: Model, states_max: int | None) -> tuple[Search, Found]:
 
 def find(bug: Planted, states_max: int | None = None) -> tuple[Search, Found]:
     """Plant one bug and explore its model until a violation appears or the state limit is reached."""
-    with bug.plant():
+    with bug.active():
         search = Search(bug.model)
         return search, search.run(states_max or PLANTED_STATES_MAX)
 
@@ -107,7 +107,7 @@ def story(name: str, states_max: int | None) -> int:
             return 0
         print(*format_trace(search.cluster, found), sep="\n")
         return 1
-    with bug.plant():
+    with bug.active():
         search, found = find(bug, states_max)
         if found.broken is None:
             print(f"not found in {found.states:,} states")

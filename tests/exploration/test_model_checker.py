@@ -40,7 +40,7 @@ def test_no_guarantee_is_violated_in_the_first_states(model, states):
 @pytest.mark.parametrize("name", NEAR)
 def test_a_planted_bug_is_found_and_its_trace_is_printed(name):
     bug = next(bug for bug in PLANTED if bug.name == name)
-    with bug.plant():
+    with bug.active():
         search, found = find(bug, 3 * STATES_MAX)
         assert found.broken is not None
         lines = list(format_trace(search.cluster, found))

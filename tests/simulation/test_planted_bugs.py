@@ -7,23 +7,17 @@ import pytest
 from failover.raft.core import Core
 from tests.simulation.support.core.plan import KINDS, Plan
 from tests.simulation.support.core.trial import Trial
-from tests.simulation.support.core_bugs import BUGS, SEEDS_MAX, look_for
+from tests.simulation.support.core_bugs import CORE_BUGS
+from tests.simulation.support.planted import STACK, Bug, look_for
+from tests.simulation.support.stack_bugs import STACK_BUGS
 from tests.tiers import long
 
-LUCKY_SEEDS = {
-    "early_appends_outlive_their_term": 40,
-    "release_voids_all_promises": 5,
-    "truncates_matching_suffix": 2,
-    "membership_counts_when_committed": 1,
-    "snapshot_outruns_the_disk": 2,
-}
-"""First seed to try for bugs that few seeds expose. A stale entry slows the search, but cannot make it fail."""
 
-
-@pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
+@pytest.mark.parametrize(
+    "bug", [*CORE_BUGS, *STACK_BUGS], ids=lambda bug: f"{STACK if bug.kind == STACK else 'core'}-{bug.name}"
+)
 def test_a_planted_bug_is_found(bug):
-    found = look_for(bug, first_seed=LUCKY_SEEDS.get(bug.name, 0))
-    assert found.how is not None, f"the bug was not detected within {SEEDS_MAX} seeds"
+    assert look_for(bug).how is not None, f"the bug was not detected within {bug.seeds_max} seeds"
 
 
 BY_EFFECT = (
@@ -43,21 +37,22 @@ BY_EFFECT = (
 @pytest.mark.parametrize("name", BY_EFFECT)
 def test_a_planted_bug_causes_a_real_violation_when_the_rule_checkers_are_off(name):
     """The bug must lead to two hosts, two leaders in one term, or a lost committed entry."""
-    (bug,) = (bug for bug in BUGS if bug.name == name)
+    (bug,) = (bug for bug in CORE_BUGS if bug.name == name)
     found = look_for(bug, by_effect=True)
-    assert found.how is not None, f"the bug was not detected within {SEEDS_MAX} seeds"
+    assert found.how is not None, f"the bug was not detected within {bug.seeds_max} seeds"
 
 
 def test_every_kind_of_run_has_a_planted_bug():
-    assert len(BUGS) > 25
-    assert {bug.kind for bug in BUGS} == {"ordinary", *(kind for kind, _ in KINDS)}
+    assert len(CORE_BUGS) > 25
+    assert {bug.kind for bug in CORE_BUGS} == {"ordinary", *(kind for kind, _ in KINDS)}
 
 
-def test_a_planted_bug_is_removed_after_the_search():
+def test_a_planted_bug_is_removed_after_the_search(monkeypatch):
     """Otherwise, all later tests would run with the bug."""
+    monkeypatch.setattr(Bug, "run", lambda bug, seed: None)
     before = {name: getattr(Core, name) for name in dir(Core)}
-    for bug in BUGS:
-        look_for(bug, seeds_max=0)
+    for bug in CORE_BUGS:
+        look_for(bug)
     assert {name: getattr(Core, name) for name in dir(Core)} == before
 
 

@@ -1,20 +1,15 @@
-"""Mutation tests for the checkers: bugs that are temporarily patched into the Raft core and must be detected.
+"""Bugs that are temporarily patched into the Raft core, and that the core simulator must detect.
 
-Most of these bugs occurred in other Raft implementations, or nearly did in this one. Each is registered with the
-kind of run that exposes it, and must be detected within `SEEDS_MAX` seeds. `NoProgress` does not count as
-detection, because it does not identify the problem.
+Most of these bugs occurred in other Raft implementations, or nearly did in this one. The full-stack simulator and
+the model checker plant some of them too.
 """
 
 from __future__ import annotations
 
 import math
-import time
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from hashlib import sha256
-from typing import Any
-
-import pytest
 
 from failover.ids import LogIndex
 from failover.raft import lease
@@ -32,47 +27,16 @@ from failover.raft.membership import Membership
 from failover.raft.messages import AppendResponse, Heartbeat, ReleaseNotice
 from failover.raft.quorum import majority
 from failover.raft.replication import Replication
-from failover.testing.checkers import NoProgress, OneVotePerTerm, Violation
-from failover.testing.simulation.trial import ClusterTrial
-from tests.simulation.support.core.plan import Plan
-from tests.simulation.support.core.rules import CoreRules
-from tests.simulation.support.core.trial import Trial
+from tests.simulation.support.planted import Bug, Plant
 
-Patch = pytest.MonkeyPatch
-SEEDS_MAX = 60
-WHOLE_MEMBERS = "whole members"
+CORE_BUGS: list[Bug] = []
 
 
-@dataclass(frozen=True)
-class Bug:
-    """A planted bug and the kind of run that exposes it."""
+def shows_in(kind: str, first_seed: int = 0) -> Callable[[Plant], Plant]:
+    """Return a decorator that registers a bug in `CORE_BUGS`, with the kind of run that exposes it."""
 
-    plant: Callable[[Patch], None]
-    kind: str
-    """The kind of `Plan` for the core simulator, or `WHOLE_MEMBERS` for the full-stack simulator."""
-    options: dict[str, Any] = field(default_factory=dict)
-    """Keyword arguments for `ClusterTrial`; used only by the full-stack simulator."""
-
-    def run(self, seed: int) -> None:
-        """Run one seed of the kind of run that exposes this bug."""
-        if self.kind == WHOLE_MEMBERS:
-            ClusterTrial(seed, **self.options).run()
-        else:
-            Trial(seed, plan=Plan.draw(seed, self.kind)).run()
-
-    @property
-    def name(self) -> str:
-        return self.plant.__name__
-
-
-BUGS: list[Bug] = []
-
-
-def shows_in(kind: str) -> Callable[[Callable[[Patch], None]], Callable[[Patch], None]]:
-    """Return a decorator that registers a bug in `BUGS`, with the kind of run that exposes it."""
-
-    def note(plant: Callable[[Patch], None]) -> Callable[[Patch], None]:
-        BUGS.append(Bug(plant, kind))
+    def note(plant: Plant) -> Plant:
+        CORE_BUGS.append(Bug(plant, kind, first_seed))
         return plant
 
     return note
@@ -88,6 +52,7 @@ def lease_outlasts_promise(patch):
 
 @shows_in("slow answers")
 def lease_is_counted_from_the_answer(patch):
+    """The lease is measured from the arrival of the response, although the promise started earlier."""
     answered = LeaderRole._on_heartbeat_response
 
     def count_late(self, sender, progress, message, now):
@@ -110,6 +75,7 @@ def heartbeats_sent_are_never_forgotten(patch):
 
 @shows_in("race")
 def restart_forgets_promises(patch):
+    """A restarted member does not wait for the promises that it may have made before the restart to expire."""
     born = Promise.__init__
 
     def forget(self, ceiling_s, term, restarted_at):
@@ -120,11 +86,13 @@ def restart_forgets_promises(patch):
 
 @shows_in("race")
 def votes_while_promised(patch):
+    """A member votes even though its promise has not expired."""
     patch.setattr(Core, "_vote_withheld_until", lambda self, now: -math.inf)
 
 
-@shows_in("relay")
+@shows_in("relay", first_seed=5)
 def release_voids_all_promises(patch):
+    """A delayed release of an old term voids a promise made in a later term."""
     patch.setattr(Promise, "void", lambda self, term: setattr(self, "_until", -math.inf))
 
 
@@ -145,11 +113,14 @@ def ceiling_is_raised_without_storing_it(patch):
 
 @shows_in("notices")
 def any_exit_notice_is_believed(patch):
+    """The secret in an exit notice is not checked against the leader's commitment."""
     patch.setattr(FollowerRole, "is_exit_notice", lambda self, secret: True)
 
 
 @shows_in("notices")
 def exit_commitment_outlives_its_term(patch):
+    """A replayed exit notice deposes the dead host's successor."""
+
     def ignoring_the_term(self, secret):
         return self._commitment is not None and self._commitment.digest == sha256(secret).digest()
 
@@ -158,6 +129,7 @@ def exit_commitment_outlives_its_term(patch):
 
 @shows_in("notices")
 def late_release_notice_ends_the_current_term(patch):
+    """A forwarded release notice is applied to the current term instead of its own."""
     on_release = Core._on_release
 
     def as_if_current(self, notice, now):
@@ -227,6 +199,7 @@ def pre_votes_count_as_votes(patch):
 
 @shows_in("half sent")
 def log_is_not_compared(patch):
+    """A member grants its vote without checking that the candidate's log is up to date."""
     patch.setattr(Log, "is_up_to_date", lambda self, index, term: True)
 
 
@@ -240,6 +213,8 @@ def logs_are_compared_by_index_alone(patch):
 
 @shows_in("half sent")
 def old_terms_are_committed_by_counting(patch):
+    """The leader commits entries of earlier terms by counting replicas (Raft, figure 8)."""
+
     def advance(self, now):
         index = LogIndex(int(self._state.log.membership.quorum_value(self.match_index)))
         if index > self._state.commit_index:
@@ -269,7 +244,7 @@ def follower_answers_before_its_disk_holds_it(patch):
     patch.setattr(MemberState, "send_after_store", at_once)
 
 
-@shows_in("ordinary")
+@shows_in("ordinary", first_seed=2)
 def truncates_matching_suffix(patch):
     take = FollowerRole._append
 
@@ -318,7 +293,7 @@ def applies_what_is_not_committed(patch):
     )
 
 
-@shows_in("ordinary")
+@shows_in("ordinary", first_seed=40)
 def early_appends_outlive_their_term(patch):
     patch.setattr(FollowerRole, "_discard_stale_appends", lambda self: None)
 
@@ -326,7 +301,7 @@ def early_appends_outlive_their_term(patch):
 # --- membership and snapshots ---
 
 
-@shows_in("ordinary")
+@shows_in("ordinary", first_seed=1)
 def membership_counts_when_committed(patch):
     commit, follow_advice = MemberState.commit, LeaderRole._follow_advice
 
@@ -357,7 +332,7 @@ def snapshot_holds_an_uncommitted_membership(patch):
     patch.setattr(Log, "membership_at", lambda self, index: self._memberships[-1])
 
 
-@shows_in("ordinary")
+@shows_in("ordinary", first_seed=2)
 def snapshot_outruns_the_disk(patch):
     is_due = ApplyProgress.begin_snapshot
     patch.setattr(ApplyProgress, "begin_snapshot", lambda self, durable_index: is_due(self, self.applied_index))
@@ -431,56 +406,3 @@ def reads_are_answered_before_the_own_no_op(patch):
     patch.setattr(
         Core, "read_index", lambda self, now: self.commit_index if self._leader_role is not None else None
     )
-
-
-def bugs_of_whole_members() -> list[Bug]:
-    """Return the bugs for the full-stack simulator, which are defined in test_stack_planted_bugs.py."""
-    from tests.simulation import test_stack_planted_bugs as whole_members
-
-    return [Bug(plant, WHOLE_MEMBERS, whole_members.KIND_OF_RUN.get(plant, {})) for plant in whole_members.BUGS]
-
-
-@dataclass(frozen=True)
-class Found:
-    """The result of searching for a planted bug."""
-
-    seeds: int
-    """Number of seeds that were run until the bug was detected or the search gave up."""
-    seconds: float
-    how: str | None
-    """The first line of the checker's message, or None if the bug was not detected."""
-
-
-def look_for(bug: Bug, seeds_max: int = SEEDS_MAX, *, by_effect: bool = False, first_seed: int = 0) -> Found:
-    """Plant the bug, run seeds until a checker or an assertion in the core detects it, and remove it again.
-
-    Args:
-        bug: The bug to plant.
-        seeds_max: Maximum number of seeds to run.
-        by_effect: Disable the checkers of the protocol rules, so that only a consequence of the bug can be
-            detected.
-        first_seed: The seed to try first. The search wraps around, so lower seeds are tried last.
-    """
-    began = time.monotonic()
-    with Patch.context() as patch:
-        bug.plant(patch)
-        if by_effect:
-            patch.setattr(CoreRules, "decides", lambda *_: None)
-            patch.setattr(CoreRules, "sends", lambda *_: None)
-            patch.setattr(OneVotePerTerm, "is_elected", lambda *_: None)
-        for number in range(seeds_max):
-            try:
-                bug.run((first_seed + number) % seeds_max)
-            except NoProgress:
-                continue
-            except (Violation, AssertionError) as found:
-                how = str(found).partition("\n")[0] or f"assertion failed in the core: {_where(found)}"
-                return Found(number + 1, time.monotonic() - began, how)
-    return Found(seeds_max, time.monotonic() - began, None)
-
-
-def _where(error: BaseException) -> str:
-    at = error.__traceback__
-    while at is not None and at.tb_next is not None:
-        at = at.tb_next
-    return "" if at is None else at.tb_frame.f_code.co_name

@@ -12,9 +12,11 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-from tests.simulation.support.core_bugs import BUGS, SEEDS_MAX, Found, bugs_of_whole_members, look_for
+from tests.simulation.support.core_bugs import CORE_BUGS
 from tests.simulation.support.levels import LEVELS, Variation
+from tests.simulation.support.planted import Found, look_for
 from tests.simulation.support.runs import Run
+from tests.simulation.support.stack_bugs import STACK_BUGS
 
 PROGRESS_EVERY_S = 5.0
 LINE_MAX = 220
@@ -137,7 +139,7 @@ def show_planted() -> bool:
     """Search for every planted bug, print a table of the results, and return True if all were detected."""
     table = Table("planted bug", "kind of run", "seeds", "seconds", "checker message")
     found: list[Found] = []
-    bugs = [*BUGS, *bugs_of_whole_members()]
+    bugs = [*CORE_BUGS, *STACK_BUGS]
     for bug in bugs:
         found.append(look_for(bug))
         last = found[-1]
@@ -147,5 +149,5 @@ def show_planted() -> bool:
     CONSOLE.print(table)
     number = sum(each.how is not None for each in found)
     seconds = sum(each.seconds for each in found)
-    CONSOLE.print(f"{number} of {len(bugs)} found, each within {SEEDS_MAX} seeds, in {seconds:.0f} s")
+    CONSOLE.print(f"{number} of {len(bugs)} found in {seconds:.0f} s")
     return number == len(bugs)

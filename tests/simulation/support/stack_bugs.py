@@ -1,0 +1,141 @@
+"""Bugs that are temporarily patched into complete members, and that the full-stack simulator must detect."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+
+from failover.events import StopHost
+from failover.messages import Verdict
+from failover.node.requests.host_session import HostSession, Request
+from failover.node.requests.reads import ReadBarriers
+from failover.node.runtime.engine import Engine
+from failover.node.runtime.event_queue import EventQueue
+from failover.raft.core import Core
+from failover.raft.member_state import MemberState
+from failover.state.deduplication import IdempotencyTable
+from failover.state.replica import Replica
+from failover.storage.memory import MemoryStorage
+from failover.storage.sqlite import SqliteStorage
+from failover.testing.simulation.faults import FaultKind, Faults
+from tests.simulation.support.core_bugs import (
+    any_exit_notice_is_believed,
+    restart_forgets_promises,
+    votes_while_promised,
+)
+from tests.simulation.support.planted import STACK, Bug
+
+
+def reply_before_commit(patch: pytest.MonkeyPatch) -> None:
+    propose = Request.propose
+
+    async def hasty(self, command=None):
+        await propose(self, command)
+        self._session._send_answer(self.caller, Verdict.APPLIED, b"1")
+
+    patch.setattr(Request, "propose", hasty)
+
+
+def read_waits_for_nothing(patch: pytest.MonkeyPatch) -> None:
+    async def at_once(self):
+        await trio.lowlevel.checkpoint()
+
+    patch.setattr(ReadBarriers, "barrier", at_once)
+
+
+def answers_before_they_are_stored(patch: pytest.MonkeyPatch) -> None:
+    write = Engine._write
+
+    def hasty(self, change, messages_after, now):
+        self._send(messages_after, now)
+        return write(self, change, (), now)
+
+    patch.setattr(Engine, "_write", hasty)
+
+
+def incarnation_is_not_stored(patch: pytest.MonkeyPatch) -> None:
+    for storage in (MemoryStorage, SqliteStorage):
+        patch.setattr(storage, "begin_incarnation", lambda self, at_least: (1, 2))
+
+
+def keys_are_forgotten(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(IdempotencyTable, "add", lambda self, member, mark, reply: None)
+
+
+def snapshot_is_restored_one_too_early(patch: pytest.MonkeyPatch) -> None:
+    restore = Replica.restore
+
+    def shifted(self, index, chunks):
+        restore(self, index, chunks)
+        self.machine._items.pop()
+
+    patch.setattr(Replica, "restore", shifted)
+
+
+def end_of_tenure_is_not_told(patch: pytest.MonkeyPatch) -> None:
+    put = EventQueue.put
+
+    def sometimes(self, event):
+        if not isinstance(event, StopHost) or event.reason == "closed":
+            put(self, event)
+
+    patch.setattr(EventQueue, "put", sometimes)
+
+
+def witness_hosts(patch: pytest.MonkeyPatch) -> None:
+    """A witness becomes host, although it has no application."""
+    patch.setattr(MemberState, "is_witness", property(lambda self: False))
+
+
+def clock_is_read_before_the_socket(patch: pytest.MonkeyPatch) -> None:
+    step, receive = Engine._step, Core.receive
+    readings: dict[Core, float] = {}
+
+    def remembered(self, began_at):
+        readings[self._core] = began_at
+        step(self, began_at)
+
+    patch.setattr(Engine, "_step", remembered)
+    patch.setattr(Core, "receive", lambda self, sender, message, _: receive(self, sender, message, readings[self]))
+
+
+def read_numbers_restart_at_one(patch: pytest.MonkeyPatch) -> None:
+    create = ReadBarriers.__init__
+
+    def from_one(self, context):
+        create(self, context)
+        self._last_number = 0
+
+    patch.setattr(ReadBarriers, "__init__", from_one)
+
+
+def host_does_not_check_its_lease(patch: pytest.MonkeyPatch) -> None:
+    """After a pause, the host reads its state before it learns that it is no longer host."""
+    patch.setattr(HostSession, "check", lambda self: None)
+
+
+PAUSES = Faults(
+    every_s=0.3,
+    strokes=frozenset(
+        {FaultKind.PAUSE_HOST, FaultKind.HEAL, FaultKind.CRASH, FaultKind.RESTART, FaultKind.CUT_HOST}
+    ),
+)
+ALL_CRASH = Faults(every_s=0.5, strokes=frozenset({FaultKind.CRASH_ALL}))
+"""Crashes all computers at once; each restarts within a second."""
+
+STACK_BUGS = (
+    Bug(clock_is_read_before_the_socket, STACK, 2),
+    Bug(read_numbers_restart_at_one, STACK),
+    Bug(witness_hosts, STACK, 0, {"members": 2, "witness": True}),
+    Bug(votes_while_promised, STACK, 2, {"members": 3, "faults": PAUSES}),
+    Bug(restart_forgets_promises, STACK, 0, {"members": 3, "faults": ALL_CRASH}),
+    Bug(any_exit_notice_is_believed, STACK),
+    Bug(reply_before_commit, STACK),
+    Bug(read_waits_for_nothing, STACK),
+    Bug(answers_before_they_are_stored, STACK),
+    Bug(incarnation_is_not_stored, STACK),
+    Bug(keys_are_forgotten, STACK, 1),
+    Bug(snapshot_is_restored_one_too_early, STACK, 1),
+    Bug(end_of_tenure_is_not_told, STACK, 1),
+    Bug(host_does_not_check_its_lease, STACK, 2, {"members": 3, "faults": PAUSES}),
+)
