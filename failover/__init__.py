@@ -28,7 +28,7 @@ This package is the low-level API, for your own state machine. Use `open_member`
     cli/               the command line
 
 The packages form layers: each one imports only the packages listed above it. The modules settings.py and
-messages.py form a layer between state/ and node/. tests/unit/test_packages.py enforces these rules.
+messages.py form a layer between state/ and node/. tests/unit/repository/test_packages.py enforces these rules.
 
 To follow a request through the layers, read docs/explanation/architecture.md.
 """

@@ -1,7 +1,7 @@
 """`python -m tests.api_reference` generates docs/reference/api/ from the docstrings.
 
 The sources are parsed, not imported. `command_reference` generates the page for the command line.
-`tests/unit/test_api_reference.py` fails if a page is out of date.
+`tests/unit/repository/test_api_reference.py` fails if a page is out of date.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from textwrap import dedent
 
 import griffe
 
-from tests import command_reference
+from tests.support import command_reference
 
 ROOT = Path(__file__).parents[1]
 FOLDER = ROOT / "docs" / "reference" / "api"

@@ -16,9 +16,9 @@ import pytest
 import trio
 
 from failover import Settings
-from tests.instrumentation import RELAXED_VARIABLE, Observer, instrument, relaxed_settings_init
-from tests.lab.namespaces import NoLab, enter_private_network
-from tests.unit.api.world import in_virtual_time
+from tests.lab.support.namespaces import NoLab, enter_private_network
+from tests.support.instrumentation import RELAXED_VARIABLE, Observer, instrument, relaxed_settings_init
+from tests.unit.support.world import in_virtual_time
 
 # Hypothesis draws the same examples in every run, unless `--hypothesis-profile=explore` asks for new ones. Its
 # deadline and its speed check would only measure how busy the computer is.

@@ -22,7 +22,7 @@ from typing import Any
 
 import psutil
 
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 ROOT = Path(__file__).parents[2]
 

@@ -10,7 +10,7 @@ from types import TracebackType
 from typing import Any
 
 from tests.benchmarks.children import ROOT, Child, ChildFailed
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 WORKER = "tests.benchmarks.worker"
 VOTERS_MAX = 5

@@ -17,7 +17,7 @@ from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
 from tests.benchmarks.measures import summary
 from tests.benchmarks.report import Row, at_most
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 LARGE = "kill -9 of a 1 GB process"
 QUIET_S = 0.4

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from tests.processes.ports import free_ports
-from tests.waiting import wait_for
+from tests.processes.support.ports import free_ports
+from tests.support.waiting import wait_for
 
 READS = """
 wrk.method = "POST"

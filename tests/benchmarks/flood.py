@@ -9,7 +9,7 @@ from failover import Timing
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.cluster import Cluster
 from tests.benchmarks.report import Row, at_most
-from tests.processes.flooder import flood_cluster
+from tests.processes.programs.flooder import flood_cluster
 
 RATE, SECONDS = 5_000, 3.0
 
@@ -19,7 +19,9 @@ def floods(bench: Bench) -> list[Row]:
     rows = []
     for source in ("a stranger", "a leaked ticket"):
         bench.say(f"flood: {RATE} initiations a second from {source}")
-        with Cluster(3, None, worker="tests.processes.worker", folder_=str(bench.folder), hearing=True) as cluster:
+        with Cluster(
+            3, None, worker="tests.processes.programs.worker", folder_=str(bench.folder), hearing=True
+        ) as cluster:
             ticket = None if source == "a stranger" else cluster.host.ask("invite", uses=1)["ticket"]
             start = time.monotonic()
             flood_cluster(cluster, ticket, rate=RATE, seconds=SECONDS)

@@ -29,11 +29,11 @@ from failover.net.relay.protocol import NO_TARGET, REGISTER, TYPES, Operation
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.measures import percentile
 from tests.benchmarks.report import Row, at_most
-from tests.lab.relayed import RelayProcess
-from tests.waiting import DEADLINE_S
+from tests.lab.support.relayed_cluster import RelayProcess
+from tests.support.waiting import DEADLINE_S
 
 DATAGRAMS_PER_GAME_S, PAYLOAD = 85, bytes(70)
-"""The traffic of one fully relayed four-player game, rounded up from `tests.lab.relay_timing`."""
+"""The traffic of one fully relayed four-player game, rounded up from `tests.lab.programs.relay_timing`."""
 GAMES, RUNS = (50, 100, 150, 200, 250, 300), 5
 LATENCY_GOAL_MS = 5.0
 MEMBERS_PER_SOCKET = 40

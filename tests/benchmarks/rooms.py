@@ -26,7 +26,7 @@ from tests.benchmarks.bench import Bench
 from tests.benchmarks.children import Child
 from tests.benchmarks.parentage import die_with_parent
 from tests.benchmarks.report import Row, at_most
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 MODULE = "tests.benchmarks.rooms"
 GOALS_MS = {10_000: 1.0, 100_000: 10.0}

@@ -14,7 +14,7 @@ from tests.benchmarks.bench import ENTRY_SIZE, Bench
 from tests.benchmarks.cluster import Cluster
 from tests.benchmarks.measures import summary
 from tests.benchmarks.report import Row, at_most
-from tests.processes.sidecars import Game, Sidecar, sidecars
+from tests.processes.support.sidecars import Game, Sidecar, sidecars
 
 PLAYERS = 10
 PACE_PER_S = 60

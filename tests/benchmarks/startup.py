@@ -11,7 +11,7 @@ import time
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.children import ChildFailed
 from tests.benchmarks.report import Row, at_most
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 MEMBER = """
 import sys, time, trio, failover

@@ -147,7 +147,7 @@ class Worker:
         """Return the host's exit commitment, or None on a baseline revision, whose private fields may differ."""
         if self.options.get("baseline"):
             return None
-        from tests.instrumentation import known_commitment
+        from tests.support.instrumentation import known_commitment
 
         return known_commitment(self.member)
 

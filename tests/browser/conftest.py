@@ -11,15 +11,13 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))  # pytest's importlib mode leaves `sys.path` alone
-
-from webdriver import Browser, open_browser
+from tests.browser.support.webdriver import Browser, open_browser
 
 
 @pytest.fixture(scope="module")
 def service() -> Iterator[tuple[dict[str, str], Callable[[int, str], None]]]:
     """Start the service. Yield its URLs by member name, and a function that writes to its log."""
-    command = (sys.executable, Path(__file__).parent / "service.py")
+    command = (sys.executable, Path(__file__).parent / "programs" / "service.py")
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdin is not None
         assert process.stdout is not None

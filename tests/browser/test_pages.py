@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from service import TOKEN
+
+from tests.browser.programs.service import TOKEN
 
 pytestmark = pytest.mark.xdist_group("browser")  # one browser for all of these tests
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from failover.cli.cluster_client import Client
-from tests.processes.office import FAILOVER, MACHINES, Office
+from tests.processes.support.service_cluster import FAILOVER, MACHINES, Office
 
 pytestmark = pytest.mark.xdist_group("browser")  # one browser for all of these tests
 

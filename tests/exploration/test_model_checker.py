@@ -11,7 +11,7 @@ from tests.exploration.__main__ import explore, find
 from tests.exploration.support.models import BY_NAME, MODELS
 from tests.exploration.support.planted import PLANTED
 from tests.exploration.support.traces import format_trace
-from tests.tiers import long
+from tests.support.tiers import long
 
 STATES_MAX = 8_000
 NEAR = (

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.fuzz.targets.table import DATA, TARGETS
-from tests.tiers import long
+from tests.support.tiers import long
 
 ROOT = Path(__file__).parents[2]
 SECONDS = 25

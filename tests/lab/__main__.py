@@ -30,9 +30,9 @@ from rich.table import Table
 from failover.settings import Settings
 from tests.benchmarks.children import ChildFailed
 from tests.benchmarks.cluster import Cluster
-from tests.lab.homes import Emulation, Homes, Router
-from tests.lab.links import Line, Route
-from tests.lab.namespaces import NoLab
+from tests.lab.support.homes import Emulation, Homes, Router
+from tests.lab.support.links import Line, Route
+from tests.lab.support.namespaces import NoLab
 
 CONSOLE = Console(highlight=False)
 SETTINGS = {"lan": Settings, "internet": Settings.internet}
@@ -182,7 +182,7 @@ def run_lab(arguments: argparse.Namespace, show: Show) -> None:
         with Cluster(
             arguments.members,
             Path(folder),
-            worker="tests.lab.player",
+            worker="tests.lab.programs.player",
             folder_=folder,
             settings=settings,
             places=homes.places(),

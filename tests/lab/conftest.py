@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from tests.benchmarks.cluster import Cluster
-from tests.instrumentation import RELAXED
-from tests.lab.homes import Home, Homes, Router
-from tests.lab.lan import Lan
-from tests.lab.namespaces import NoLab, check_machine
+from tests.lab.support.homes import Home, Homes, Router
+from tests.lab.support.lan import Lan
+from tests.lab.support.namespaces import NoLab, check_machine
+from tests.support.instrumentation import RELAXED
 
 OpenHomes = Callable[..., Homes]
 
@@ -34,7 +34,7 @@ def lan(require) -> Iterator[Lan]:
 
 @pytest.fixture
 def open_homes(require) -> Iterator[OpenHomes]:
-    """Return a function that builds a `Homes` network (see tests/lab/homes.py), which is removed after the
+    """Return a function that builds a `Homes` network (see tests/lab/support/homes.py), which is removed after the
     test.
     """
     with ExitStack() as stack:
@@ -52,7 +52,11 @@ def open_homes(require) -> Iterator[OpenHomes]:
 @pytest.fixture
 def play_in(open_homes, tmp_path: Path) -> Iterator[Callable[[Homes], Cluster]]:
     """Return a function that starts a member in each member namespace. The first member creates the cluster."""
-    options = {"worker": "tests.processes.worker", "folder_": str(tmp_path), "settings": RELAXED.to_toml()}
+    options = {
+        "worker": "tests.processes.programs.worker",
+        "folder_": str(tmp_path),
+        "settings": RELAXED.to_toml(),
+    }
     with ExitStack() as stack:
         yield lambda homes: stack.enter_context(
             Cluster(len(homes.members), tmp_path, places=homes.places(), **options)

@@ -6,9 +6,9 @@ bounds it.
 
 from __future__ import annotations
 
-from tests.lab.homes import Router
-from tests.lab.links import Line, Route
-from tests.processes.watching import check_exactly_once, under_load, wait_for_commits
+from tests.lab.support.homes import Router
+from tests.lab.support.links import Line, Route
+from tests.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
 
 FAR = Route(delay_s=0.020, jitter_s=0.010, loss=0.02)
 

@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.homes import Place, Router
-from tests.lab.miniupnpd import PROTOCOLS, miniupnpd
-from tests.lab.namespaces import inside, ip, run
-from tests.waiting import DEADLINE_S, wait_for
+from tests.lab.support.homes import Place, Router
+from tests.lab.support.miniupnpd import PROTOCOLS, miniupnpd
+from tests.lab.support.namespaces import inside, ip, run
+from tests.support.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
 RELAY_PORT = 7790

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from failover.net.sockets import UdpTransport
-from tests.lab.namespaces import call_inside, udp_socket
-from tests.lab.wireguard import checksum
-from tests.waiting import DEADLINE_S
+from tests.lab.support.namespaces import call_inside, udp_socket
+from tests.lab.support.wireguard import checksum
+from tests.support.waiting import DEADLINE_S
 
 ICMP_UNREACHABLE, FRAGMENTATION_NEEDED = 3, 4
 FORGED_MTU = 576

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from tests.lab.homes import Home, Homes, Place, Router
+from tests.lab.support.homes import Home, Homes, Place, Router
 
 PORT = 7777
 Heard = tuple[bytes, str, int]
@@ -178,7 +178,7 @@ def test_members_of_one_home_reach_each_other_over_ipv4_and_ipv6(open_homes, soc
 
 
 def test_closing_the_homes_removes_their_namespaces(open_homes):
-    from tests.lab.namespaces import run
+    from tests.lab.support.namespaces import run
 
     homes = Homes(Router.CONE)
     with homes:

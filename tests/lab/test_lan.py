@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lab.namespaces import udp_socket
+from tests.lab.support.namespaces import udp_socket
 
 PORT = 7777
 

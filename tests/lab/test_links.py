@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from tests.lab.homes import Router
-from tests.lab.links import HEADERS_SIZE, Line, Links, Route
-from tests.waiting import DEADLINE_S, wait_for
+from tests.lab.support.homes import Router
+from tests.lab.support.links import HEADERS_SIZE, Line, Links, Route
+from tests.support.waiting import DEADLINE_S, wait_for
 
 PORT = 7777
 

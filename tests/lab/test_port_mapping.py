@@ -15,10 +15,10 @@ from typing import Any
 import pytest
 
 from failover.net.tickets import Ticket
-from tests.lab.homes import Home, Place, Router
-from tests.lab.miniupnpd import PROTOCOLS, miniupnpd
-from tests.lab.namespaces import ip
-from tests.waiting import DEADLINE_S, wait_for
+from tests.lab.support.homes import Home, Place, Router
+from tests.lab.support.miniupnpd import PROTOCOLS, miniupnpd
+from tests.lab.support.namespaces import ip
+from tests.support.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
 PORT = 7777
@@ -26,9 +26,9 @@ PLAYER = """
 import dataclasses, json, logging, sys, trio, failover
 from failover.net.port_mapping import gateway, mapper
 from failover.node.membership import own_address
-from tests.instrumentation import RELAXED
-from tests.unit.node.tally import Tally
-from tests.waiting import DEADLINE_S
+from tests.support.instrumentation import RELAXED
+from tests.unit.support.tally import Tally
+from tests.support.waiting import DEADLINE_S
 
 options = json.loads(sys.argv[1])
 mapper.RENEW_S = options.pop("renew_s", mapper.RENEW_S)

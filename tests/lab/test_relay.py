@@ -8,11 +8,11 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.instrumentation import RELAXED
-from tests.lab.homes import Router
-from tests.lab.relayed import KINDS, MIXES, CodeCluster, RelayProcess
-from tests.processes.watching import check_exactly_once, under_load, wait_for_commits
-from tests.waiting import wait_for
+from tests.lab.support.homes import Router
+from tests.lab.support.relayed_cluster import KINDS, MIXES, CodeCluster, RelayProcess
+from tests.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import wait_for
 
 IN_CI = {("cone", "symmetric", "double")}
 

@@ -13,11 +13,11 @@ import pytest
 
 from failover.net.relay import protocol
 from tests.benchmarks.children import ChildFailed
-from tests.instrumentation import RELAXED
-from tests.lab.homes import Router
-from tests.lab.namespaces import call_inside
-from tests.lab.relayed import CodeCluster, RelayProcess, read_metrics
-from tests.processes.watching import check_exactly_once, under_load, wait_for_commits
+from tests.lab.support.homes import Router
+from tests.lab.support.namespaces import call_inside
+from tests.lab.support.relayed_cluster import CodeCluster, RelayProcess, read_metrics
+from tests.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
+from tests.support.instrumentation import RELAXED
 
 ROUNDS, DATAGRAMS_PER_ROUND = 100, 100
 VICTIM_PORT = 5000

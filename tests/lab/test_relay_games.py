@@ -16,11 +16,11 @@ from demo_game.play import journal
 from demo_game.play.network_text import ONLY_LINK
 from failover import sidecar
 from tests.benchmarks.children import ROOT
-from tests.lab.homes import Router
-from tests.lab.miniupnpd import miniupnpd
-from tests.lab.relayed import RelayProcess
-from tests.processes.sidecars import game_environment
-from tests.waiting import DEADLINE_S, wait_for
+from tests.lab.support.homes import Router
+from tests.lab.support.miniupnpd import miniupnpd
+from tests.lab.support.relayed_cluster import RelayProcess
+from tests.processes.support.sidecars import game_environment
+from tests.support.waiting import DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from tests.benchmarks.cluster import Cluster
-from tests.instrumentation import RELAXED
-from tests.lab.homes import Router
-from tests.processes.watching import check_exactly_once, under_load, wait_for_commits
+from tests.lab.support.homes import Router
+from tests.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
+from tests.support.instrumentation import RELAXED
 
 
 class Unconverged(Cluster):
@@ -18,7 +18,11 @@ class Unconverged(Cluster):
 def test_a_player_on_a_hotspot_gives_up_the_vote_and_the_game_survives_the_host(open_homes, tmp_path):
     """Hole punching fails between the hotspot's symmetric NAT and the two cone NATs."""
     homes = open_homes(Router.NONE, Router.CONE, Router.RANDOM, Router.CONE)
-    options = {"worker": "tests.processes.worker", "folder_": str(tmp_path), "settings": RELAXED.to_toml()}
+    options = {
+        "worker": "tests.processes.programs.worker",
+        "folder_": str(tmp_path),
+        "settings": RELAXED.to_toml(),
+    }
     with Unconverged(3, tmp_path, places=homes.places(), **options) as cluster:
         public, first, hotspot = cluster.members
 

@@ -15,10 +15,10 @@ from random import Random
 import pytest
 
 from failover.net.crypto import noise
-from tests.lab import wireguard
-from tests.lab.namespaces import NoLab, check_machine, inside
-from tests.lab.wireguard import COOKIE, DATA, INITIATION, RESPONSE, SIZES, Tunnel, WireGuardGo
-from tests.waiting import DEADLINE_S
+from tests.lab.support import wireguard
+from tests.lab.support.namespaces import NoLab, check_machine, inside
+from tests.lab.support.wireguard import COOKIE, DATA, INITIATION, RESPONSE, SIZES, Tunnel, WireGuardGo
+from tests.support.waiting import DEADLINE_S
 
 OURS, PSK = Random(1).randbytes(32), Random(2).randbytes(32)
 ICMP, UDP = 1, 17

@@ -11,9 +11,9 @@ import pytest
 
 from failover import Settings
 from tests.benchmarks.cluster import Cluster
-from tests.instrumentation import RELAXED
+from tests.support.instrumentation import RELAXED
 
-WORKER = "tests.processes.worker"
+WORKER = "tests.processes.programs.worker"
 OpenCluster = Callable[..., Cluster]
 
 

@@ -9,8 +9,8 @@ import urllib.request
 
 import pytest
 
-from tests.processes.office import FAILOVER, MACHINES, Office
-from tests.waiting import wait_for
+from tests.processes.support.service_cluster import FAILOVER, MACHINES, Office
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ import pytest
 
 from tests.benchmarks.children import Child, ChildFailed
 from tests.processes.conftest import WORKER
-from tests.processes.watching import check_exactly_once
-from tests.tiers import long
+from tests.processes.support.cluster_checks import check_exactly_once
+from tests.support.tiers import long
 
 STATEMENTS = (2, 6, 11, 16, 21)
 """The SQL statements before which to crash. Opening takes about seven transactions of three or more statements.

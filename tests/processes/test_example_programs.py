@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes.ports import free_ports
-from tests.processes.programs import Programs
-from tests.waiting import DEADLINE_S, wait_for
+from tests.processes.support.example_runner import Programs
+from tests.processes.support.ports import free_ports
+from tests.support.waiting import DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 

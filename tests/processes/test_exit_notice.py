@@ -13,11 +13,11 @@ import pytest
 from failover import Settings
 from failover.node.hosting.watchdog_runner import POLL_INTERVAL_S
 from tests.benchmarks.children import Child
-from tests.instrumentation import RELAXED
-from tests.processes.watching import events_of
-from tests.waiting import DEADLINE_S, wait_for
+from tests.processes.support.cluster_checks import events_of
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import DEADLINE_S, wait_for
 
-WORKER = "tests.processes.exiting_worker"
+WORKER = "tests.processes.programs.exiting_worker"
 _PROMISE_S = 10 * DEADLINE_S
 ENDLESS = Settings(timing=replace(RELAXED.timing, promise_s=_PROMISE_S, promise_max_s=_PROMISE_S))
 """No promise expires during a test, so only an exit notice can cause a failover."""

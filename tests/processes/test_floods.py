@@ -5,8 +5,8 @@ Whether heartbeats stay on time depends on the spare CPU, so `python -m tests.be
 
 import pytest
 
-from tests.processes.flooder import flood_cluster
-from tests.waiting import wait_for
+from tests.processes.programs.flooder import flood_cluster
+from tests.support.waiting import wait_for
 
 
 @pytest.mark.parametrize("has_ticket", [False, True], ids=["stranger", "leaked ticket"])

@@ -19,7 +19,7 @@ import psutil
 import pytest
 
 from demo_game.play import journal as records
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 GAME = (sys.executable, "-m", "demo_game")
 

@@ -12,7 +12,7 @@ import pytest
 
 from demo_game.play import journal
 from demo_game.table.commands import Chat, Join, Surrender, decode_order_untrusted
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 
 class Terminal:

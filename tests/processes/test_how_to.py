@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes.programs import Programs
-from tests.waiting import DEADLINE_S
+from tests.processes.support.example_runner import Programs
+from tests.support.waiting import DEADLINE_S
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 

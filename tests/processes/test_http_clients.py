@@ -21,9 +21,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from failover.cli.main import main
-from tests.processes.office import FAILOVER, Office
-from tests.processes.ports import free_ports
-from tests.waiting import DEADLINE_S, wait_for
+from tests.processes.support.ports import free_ports
+from tests.processes.support.service_cluster import FAILOVER, Office
+from tests.support.waiting import DEADLINE_S, wait_for
 
 JAVA_CLIENT = """
 import java.net.URI;

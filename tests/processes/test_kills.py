@@ -7,8 +7,8 @@ from functools import partial
 import pytest
 
 from failover import Settings
-from tests.processes.watching import check_exactly_once, wait_for_commits, wait_for_event
-from tests.waiting import wait_for
+from tests.processes.support.cluster_checks import check_exactly_once, wait_for_commits, wait_for_event
+from tests.support.waiting import wait_for
 
 KILLS = 3
 

@@ -8,9 +8,9 @@ import pytest
 
 from failover import Settings
 from tests.benchmarks.cluster import Cluster
-from tests.instrumentation import RELAXED
-from tests.processes.watching import events_of, wait_until_equal
-from tests.tiers import long
+from tests.processes.support.cluster_checks import events_of, wait_until_equal
+from tests.support.instrumentation import RELAXED
+from tests.support.tiers import long
 
 COMMAND = 8_192
 
@@ -25,7 +25,7 @@ def test_a_large_snapshot_is_sent_and_restored_while_commits_continue(tmp_path, 
         kept_bytes=4 * COMMAND,
     )
     options = {
-        "worker": "tests.processes.bulky",
+        "worker": "tests.processes.programs.large_state_worker",
         "folder_": str(tmp_path),
         "settings": Settings(timing=timing).to_toml(),
     }

@@ -9,9 +9,9 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from tests.processes.office import MACHINES, Office
-from tests.processes.ports import free_ports
-from tests.waiting import DEADLINE_S, wait_for
+from tests.processes.support.ports import free_ports
+from tests.processes.support.service_cluster import MACHINES, Office
+from tests.support.waiting import DEADLINE_S, wait_for
 
 CONFIGURATION = """
 defaults

@@ -13,8 +13,8 @@ import pytest
 import trio
 
 from failover.node.hosting.sleep_notification import watch_sleep
-from tests.processes.programs import Programs
-from tests.waiting import DEADLINE_S, wait_for
+from tests.processes.support.example_runner import Programs
+from tests.support.waiting import DEADLINE_S, wait_for
 
 if sys.platform != "linux":
     pytest.skip("logind exists only on Linux", allow_module_level=True)
@@ -22,7 +22,7 @@ if sys.platform != "linux":
 from jeepney import message_bus
 from jeepney.io.threading import open_dbus_connection
 
-from tests.logind import MockLogind, prepare_for_sleep, private_bus
+from tests.support.logind import MockLogind, prepare_for_sleep, private_bus
 
 
 @pytest.fixture

@@ -15,10 +15,10 @@ from click.testing import CliRunner
 
 from failover.cli.cluster_client import Client
 from failover.cli.main import main
-from tests.processes.office import MACHINES, Office
-from tests.processes.ports import free_ports
-from tests.tiers import long
-from tests.waiting import DEADLINE_S, wait_for
+from tests.processes.support.ports import free_ports
+from tests.processes.support.service_cluster import MACHINES, Office
+from tests.support.tiers import long
+from tests.support.waiting import DEADLINE_S, wait_for
 
 SLOW_TO_STOP = """
 import os, pathlib, signal, sys, time

@@ -5,8 +5,8 @@ on.
 import signal
 import time
 
-from tests.instrumentation import RELAXED
-from tests.processes.watching import check_exactly_once, events_of, wait_for_event
+from tests.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
+from tests.support.instrumentation import RELAXED
 
 
 def test_a_paused_host_stops_hosting_as_soon_as_it_resumes_and_becomes_a_follower(open_cluster, tmp_path):

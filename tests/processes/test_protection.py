@@ -21,7 +21,7 @@ from failover.service import protection
 from failover.service.cluster_file import service_settings
 from failover.service.command_runner import CommandRunner, check_lease
 from failover.service.protection import Protection, Watchdog
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the protection consists of Linux features")
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import failover
 from failover.machines import start_queue
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
 JOBS_EACH = 40
@@ -28,7 +28,7 @@ class Takers:
 
     def start(self, name: str, ticket: str) -> list[str]:
         """Start a consumer, wait until it is ready, and return the lines that it printed before that."""
-        command = [sys.executable, "-W", "error", "-m", "tests.processes.queue_worker"]
+        command = [sys.executable, "-W", "error", "-m", "tests.processes.programs.queue_worker"]
         files = [str(self.folder / f"{name}.db"), str(self.folder / f"{name}.journal")]
         program = self.running[name] = subprocess.Popen(
             [*command, *files, ticket], stdout=subprocess.PIPE, text=True, cwd=ROOT

@@ -1,6 +1,6 @@
 """Without a quorum nothing is committed, and the remaining members report the loss."""
 
-from tests.processes.watching import check_exactly_once, events_of, wait_for_event
+from tests.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
 
 
 def test_the_survivor_of_two_members_reports_quorum_loss_and_recovery(open_cluster, tmp_path):

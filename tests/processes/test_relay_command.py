@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 import failover
-from tests.lab.relayed import RelayProcess, read_metrics
-from tests.processes.worker import Ledger
-from tests.waiting import DEADLINE_S, wait_for
+from tests.lab.support.relayed_cluster import RelayProcess, read_metrics
+from tests.processes.programs.worker import Ledger
+from tests.support.waiting import DEADLINE_S, wait_for
 
 UNIT = Path(__file__).parents[2] / "docs" / "examples" / "relay" / "failover-relay.service"
 

@@ -15,12 +15,12 @@ from demo_game.play.session import SessionConfig
 from demo_game.window.member.link import Link
 from failover import BadAddress
 from failover.rooms import create_room, join_room, list_rooms
-from tests.lab.relayed import RelayProcess
-from tests.processes.sidecars import FAILOVER, sidecars
+from tests.lab.support.relayed_cluster import RelayProcess
+from tests.processes.support.sidecars import FAILOVER, sidecars
+from tests.support.waiting import DEADLINE_S, wait_for
 from tests.ui.scenes import status_of, table_of
 from tests.unit.demo_game.test_internet_play import in_settings, shown
-from tests.unit.rooms.games import Diary
-from tests.waiting import DEADLINE_S, wait_for
+from tests.unit.rooms.support.games import Diary
 
 pytestmark = pytest.mark.usefixtures("rooms_folder")
 

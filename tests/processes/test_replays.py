@@ -19,7 +19,7 @@ from demo_game.play import journal as records
 from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
 from demo_game.table.commands import Attack, decode_order_untrusted
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 GAME = (sys.executable, "-m", "demo_game")
 

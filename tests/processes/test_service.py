@@ -6,9 +6,9 @@ import shutil
 
 import pytest
 
-from tests.lab.namespaces import NoLab
-from tests.processes import nginx_faults, service_faults
-from tests.processes.torture.ground import check_machine
+from tests.lab.support.namespaces import NoLab
+from tests.processes.programs import nginx_faults, service_faults
+from tests.torture.support.testbed import check_machine
 
 
 @pytest.fixture(autouse=True)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes.programs import Programs
-from tests.waiting import DEADLINE_S
+from tests.processes.support.example_runner import Programs
+from tests.support.waiting import DEADLINE_S
 
 EXAMPLE = Path(__file__).parents[2] / "docs" / "examples" / "shared_counter.py"
 

@@ -11,8 +11,8 @@ import time
 
 import pytest
 
-from tests.processes.sidecars import sidecars
-from tests.waiting import DEADLINE_S
+from tests.processes.support.sidecars import sidecars
+from tests.support.waiting import DEADLINE_S
 
 
 @pytest.fixture

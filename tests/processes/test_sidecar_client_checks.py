@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from tests.processes.client_checks import ClientChecks, CSharpChecks, GodotChecks
+from tests.processes.support.client_checks import ClientChecks, CSharpChecks, GodotChecks
 
 FINDS_THE_SIDECAR = """
 const { sidecarPath } = require("./index.js");

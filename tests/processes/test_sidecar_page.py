@@ -13,7 +13,7 @@ import pytest
 
 from failover import sidecar as package
 from failover.sidecar import calls, messages, sidecar
-from tests.processes.sidecars import game_environment, sidecars
+from tests.processes.support.sidecars import game_environment, sidecars
 
 DOCS = Path(__file__).parents[2] / "docs"
 HOW_TO = DOCS / "how-to" / "use-from-any-language.md"

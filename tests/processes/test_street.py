@@ -7,8 +7,8 @@ import shutil
 
 import pytest
 
-from tests.processes.street_players import NAMES, street
-from tests.tiers import long
+from tests.processes.support.street_players import NAMES, street
+from tests.support.tiers import long
 
 NEEDED = {
     "python": (),

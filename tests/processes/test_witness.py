@@ -15,9 +15,9 @@ import pytest
 
 from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
-from tests.instrumentation import RELAXED
-from tests.processes.keeper import WitnessProcess
-from tests.processes.watching import check_exactly_once, events_of, wait_for_event
+from tests.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
+from tests.processes.support.witness_process import WitnessProcess
+from tests.support.instrumentation import RELAXED
 
 
 class Trio:

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from tests.processes.sidecars import FAILOVER
+from tests.processes.support.sidecars import FAILOVER
 from tests.shipping.games import Engines
 
 IS_SHORT = os.environ.get("TEST_SHIPPING") == "short"

@@ -17,7 +17,7 @@ import psutil
 
 from tests.__main__ import ROOT
 from tests.shipping import godot4
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 NODE_TOOLS = ROOT / "build" / "node"
 ENGINES = ("node", "unity", "godot")

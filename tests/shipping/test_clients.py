@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.processes.client_checks import CSharpChecks, GodotChecks
+from tests.processes.support.client_checks import CSharpChecks, GodotChecks
 
 pytestmark = pytest.mark.long
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.processes.street_players import street
+from tests.processes.support.street_players import street
 from tests.shipping.games import NODE_TOOLS, Game, environment_without_python, games, run, survive_each_host
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 HERE = Path(__file__).parent
 

@@ -13,10 +13,10 @@ import pytest
 
 from demo_game.play import journal
 from tests.__main__ import ROOT
-from tests.processes.sidecars import FAILOVER
+from tests.processes.support.sidecars import FAILOVER
 from tests.shipping.games import Game, environment_without_python, games, run
+from tests.support.waiting import wait_for
 from tests.ui.screen import Display
-from tests.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

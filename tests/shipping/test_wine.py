@@ -12,8 +12,8 @@ import pytest
 
 from tests.shipping.__main__ import WINDOWS
 from tests.shipping.games import Engines, run, survive_each_host
+from tests.support.waiting import wait_for
 from tests.ui.screen import Display
-from tests.waiting import wait_for
 from tests.wine.environment import windows_path
 
 

@@ -14,7 +14,7 @@ from failover.testing.simulation.example_game import ItemList
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.world import Program
 from tests.simulation.support.scenarios import CALM_S
-from tests.tiers import long
+from tests.support.tiers import long
 
 ROUND_TRIP_S = 0.040
 PACE_PER_S = 60

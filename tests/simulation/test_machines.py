@@ -12,7 +12,7 @@ import failover
 import failover.testing
 from failover.machines import Dictionary, DictionaryMachine, NotHeld, QueueMachine, use_queue
 from failover.testing import Faults
-from tests.tiers import long
+from tests.support.tiers import long
 
 SETTINGS = failover.Settings(timing=failover.Timing(snapshot_entries=40, kept_entries=5))
 SECONDS = [10, *long(25)]

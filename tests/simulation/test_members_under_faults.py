@@ -12,7 +12,7 @@ import pytest
 
 from failover.testing.simulation.faults import FaultKind
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
-from tests.tiers import long
+from tests.support.tiers import long
 
 ROOT = Path(__file__).parents[2]
 SEEDS = (*range(11), 15, 16, 61)

@@ -10,7 +10,7 @@ from tests.simulation.support.core.trial import Trial
 from tests.simulation.support.core_bugs import CORE_BUGS
 from tests.simulation.support.planted import STACK, Bug, look_for
 from tests.simulation.support.stack_bugs import STACK_BUGS
-from tests.tiers import long
+from tests.support.tiers import long
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from failover.raft.policy.promise_length import PromiseLength
 from failover.raft.policy.ranking import Ranking
 from tests.simulation.support.core.schedule import Schedule
 from tests.simulation.support.core.trial import Trial
-from tests.tiers import long
+from tests.support.tiers import long
 
 FAULTS_S = 20.0
 

@@ -22,8 +22,8 @@ from failover.rooms.conversion import decode_untrusted
 from failover.rooms.link import Link
 from failover.rooms.machine import RoomMachine
 from failover.testing import Violation, simulate
-from tests.tiers import long
-from tests.unit.rooms.games import Diary
+from tests.support.tiers import long
+from tests.unit.rooms.support.games import Diary
 
 EXAMPLES = Path(__file__).parents[2] / "docs" / "examples"
 

@@ -13,7 +13,7 @@ from failover.testing.simulation.example_game import ItemList
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.world import Program
 from tests.simulation.support.scenarios import CALM_S, cut_off, host_of, play
-from tests.tiers import long
+from tests.support.tiers import long
 
 TICK_S = 1 / 60
 

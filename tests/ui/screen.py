@@ -16,8 +16,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
+from tests.support.waiting import DEADLINE_S
 from tests.ui.pixels import Pixels, read_window
-from tests.waiting import DEADLINE_S
 
 T = TypeVar("T")
 

@@ -7,10 +7,10 @@ import time
 import pytest
 
 from demo_game.window.screens import advice
+from tests.support.waiting import DEADLINE_S
 from tests.ui.screen import Screen, Window
 from tests.ui.test_solo import attackable, my_turn
 from tests.ui.test_whole_game import play_once
-from tests.waiting import DEADLINE_S
 
 
 def played_to_the_end(window: Window) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.tiers import long
+from tests.support.tiers import long
 from tests.ui.scenes import NAMES
 from tests.ui.screen import NO_RASTERIZING, ROOT, Display
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.tiers import long
+from tests.support.tiers import long
 from tests.ui.screen import HEIGHT, WIDTH, Screen, Window, until
 
 

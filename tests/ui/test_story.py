@@ -19,11 +19,11 @@ from demo_game.window.member.host_changes import BANNER_S
 from demo_game.window.screens.board import BLOCK_S
 from failover.raft.timing import LEASE_FRACTION
 from tests.conftest import Require
-from tests.instrumentation import RELAXED
-from tests.lab.lan import Lan
-from tests.lab.namespaces import NoLab, check_machine, inside
+from tests.lab.support.lan import Lan
+from tests.lab.support.namespaces import NoLab, check_machine, inside
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import DEADLINE_S
 from tests.ui.screen import ROOT, Screen, Window, until
-from tests.waiting import DEADLINE_S
 
 pytestmark = pytest.mark.usefixtures("blank_windows")
 

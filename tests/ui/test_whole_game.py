@@ -10,9 +10,9 @@ from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
 from demo_game.rules import rules
 from demo_game.rules.bots import Skill, decide
+from tests.support.waiting import DEADLINE_S
 from tests.ui.screen import Screen, Window
 from tests.ui.test_story import host_of, joined_by_code, moved_from, started, wait_for_votes
-from tests.waiting import DEADLINE_S
 
 
 def play_once(window: Window) -> bool:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.waiting import DEADLINE_S
 from tests.ui.screen import Display
-from tests.waiting import DEADLINE_S
 
 pytestmark = pytest.mark.usefixtures("blank_windows")
 

@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 ROOT = Path(__file__).resolve().parents[2]
 TOOLS = ("micromamba", "wine", "wineserver", "x86_64-w64-mingw32-ld")

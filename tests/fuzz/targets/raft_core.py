@@ -20,7 +20,7 @@ from failover.messages import CORE_KINDS
 from failover.raft.membership import Membership
 from tests.fuzz.support.feed import Feed
 from tests.fuzz.support.values import SIZES
-from tests.unit.raft.harness import THREE, A, B, Bench, C, D, log_of
+from tests.unit.raft.support.harness import THREE, A, B, Bench, C, D, log_of
 
 NUMBERS = (0, 1, 2, 3, 4, 5, 6, 9, 1 << 20, INT_MAX)
 SECONDS = (0.0, 0.01, 0.075, 0.5, 1.0, 1e9, 1.7e308)

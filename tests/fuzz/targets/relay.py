@@ -15,7 +15,7 @@ from failover.net.relay.quotas import Limits
 from failover.net.relay.slots import CLAIMS_PER_CLIENT_MAX
 from tests.fuzz.support.feed import Feed, Row
 from tests.fuzz.targets.exchanges import CODE, formed
-from tests.unit.net.relay_world import RELAY, RelayWorld
+from tests.unit.net.support.relay_world import RELAY, RelayWorld
 
 STEPS_MAX = 24
 CLIENTS_MAX = 5

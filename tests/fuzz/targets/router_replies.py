@@ -7,7 +7,7 @@ from functools import partial
 
 from failover.errors import MalformedBytes
 from failover.net.port_mapping import pcp, upnp
-from tests.unit.net.fake_router import ROUTER_IP, description, search_response
+from tests.unit.net.support.fake_router import ROUTER_IP, description, search_response
 
 NONCE = bytes(range(12))
 LOCATION = upnp.Location(5000, "/igd/root.xml")

@@ -26,7 +26,7 @@ from tests.fuzz.targets import (
     router_replies,
     snapshots,
 )
-from tests.unit.net import make_golden
+from tests.unit.net.programs import make_golden
 
 DATA = Path(__file__).parents[1] / "data"
 

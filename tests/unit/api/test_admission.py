@@ -13,7 +13,7 @@ from failover.net.tickets import Ticket
 from failover.node.membership import admission, changes
 from failover.state.application import Application
 from failover.testing import Checked, Violation
-from tests.unit.api.world import Ledger, settled, until
+from tests.unit.support.world import Ledger, settled, until
 
 pytestmark = pytest.mark.virtual_time
 

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 import trio
-from world import Ledger
 
 import failover
+from tests.unit.support.world import Ledger
 
 
 async def serves(host):

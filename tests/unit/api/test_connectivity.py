@@ -11,8 +11,8 @@ from failover.net.addresses import Address
 from failover.node.membership import link_monitor
 from failover.node.membership.link_monitor import LinkMonitor, merge_reports
 from failover.raft.connectivity import Connectivity
-from tests.tiers import long
-from tests.unit.api.world import host_of, until
+from tests.support.tiers import long
+from tests.unit.support.world import host_of, until
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
 

@@ -5,11 +5,11 @@ import logging
 
 import pytest
 import trio
-from world import in_virtual_time, until
 
 import failover
 from failover.node.hosting import server_runner
 from failover.raft.core import Core
+from tests.unit.support.world import in_virtual_time, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

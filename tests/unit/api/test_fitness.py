@@ -5,7 +5,6 @@ import types
 import psutil
 import pytest
 import trio
-from world import host_of, in_virtual_time, until
 
 import failover
 from failover.node.runtime import fitness
@@ -17,6 +16,7 @@ from failover.node.runtime.fitness import (
     sample_system,
     score,
 )
+from tests.unit.support.world import host_of, in_virtual_time, until
 
 # --- the score ---
 

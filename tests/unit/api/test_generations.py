@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 import trio
-from world import Air, Player, World, host_of, in_virtual_time, settled, until, voters
 
 import failover
 from failover.events import GenerationBegan, GenerationMet, MemberJoined, QuorumLost, Rejoined, Stopped
@@ -19,6 +18,7 @@ from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.membership.changes import MembershipChanges
 from failover.state.log_records import TERMS_MAX, Readmit
 from failover.storage.memory import MemoryStorage
+from tests.unit.support.world import Air, Player, World, host_of, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -8,8 +8,6 @@ from types import SimpleNamespace
 
 import pytest
 import trio
-from test_groups import PLACES, SECRET, Disk, Machines
-from world import in_virtual_time, until, voters
 
 import failover
 from failover.http.member_api import recovery_handlers
@@ -17,7 +15,9 @@ from failover.http.messages import HttpError
 from failover.net.addresses import Address
 from failover.net.secrets import SECRETS_MAX
 from failover.node import group_members
-from tests.tiers import by_tier
+from tests.support.tiers import by_tier
+from tests.unit.api.test_groups import PLACES, SECRET, Disk, Machines
+from tests.unit.support.world import in_virtual_time, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

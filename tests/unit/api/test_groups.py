@@ -9,14 +9,14 @@ from functools import partial
 
 import pytest
 import trio
-from world import AirTransport, World, host_of, in_virtual_time, until, voters
 
 import failover
 from failover.net.addresses import Address
 from failover.node import group_members
 from failover.node.bootstrap.group import FIRST_BYTES
 from failover.storage.memory import MemoryStorage
-from tests.tiers import by_tier, long
+from tests.support.tiers import by_tier, long
+from tests.unit.support.world import AirTransport, World, host_of, in_virtual_time, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -265,8 +265,6 @@ async def test_a_member_whose_bootstrap_reached_no_peer_stops_with_founded_elsew
 
 def founded_before(storage):
     """Fill the storage as if its computer had created a cluster without any peer receiving the announcement."""
-    from test_joint_founding import KEYS
-
     from failover.ids import ClusterId, Generation, MemberId, SecretKey, Term
     from failover.net.crypto.noise import public_key
     from failover.net.secrets import Secrets
@@ -274,6 +272,7 @@ def founded_before(storage):
     from failover.node.bootstrap.group_contact import NOTE_FOUNDING
     from failover.node.bootstrap.static_bootstrap import StaticBootstrap
     from failover.state.log_records import MemberInfo
+    from tests.unit.api.test_joint_bootstrap import KEYS
 
     infos = tuple(MemberInfo(MemberId(public_key(key)), "early", ()) for key in KEYS[:3])
     secrets = Secrets(1, SecretKey(b"p" * 32), SecretKey(b"e" * 32))

@@ -2,9 +2,9 @@
 
 import pytest
 import trio
-from world import Ledger, host_of, in_virtual_time, settled, until, virtual_wall_clock, voters
 
 import failover
+from tests.unit.support.world import Ledger, host_of, in_virtual_time, settled, until, virtual_wall_clock, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

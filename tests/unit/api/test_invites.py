@@ -7,11 +7,11 @@ from collections.abc import Callable
 
 import pytest
 import trio
-from world import in_virtual_time, settled, until, voters
 
 import failover
 from failover.net.tickets import Ticket
 from failover.state.log_records import ACTIONS, RECORDS, OpenInvite, SystemCommand
+from tests.unit.support.world import in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

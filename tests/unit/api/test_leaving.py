@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 import trio
-from world import Player, host_of, in_virtual_time, settled, until, voters
 
 import failover
-from tests.tiers import by_tier
+from tests.support.tiers import by_tier
+from tests.unit.support.world import Player, host_of, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

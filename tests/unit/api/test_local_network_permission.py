@@ -16,7 +16,7 @@ from failover.net.addresses import Address
 from failover.net.lan import lan_sockets
 from failover.node.bootstrap.join_diagnosis import describe_no_response
 from failover.node.discovery import short_codes
-from tests.processes.worker import Ledger
+from tests.processes.programs.worker import Ledger
 
 PERMISSION = "Privacy & Security > Local Network"
 WIFI, BROADCAST = "192.168.1.2", "192.168.1.255"

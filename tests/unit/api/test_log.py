@@ -6,9 +6,9 @@ import logging
 
 import pytest
 import trio
-from world import host_of, in_virtual_time, until
 
 import failover
+from tests.unit.support.world import host_of, in_virtual_time, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

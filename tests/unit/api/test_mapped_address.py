@@ -12,7 +12,7 @@ from failover.net.addresses import Address
 from failover.net.port_mapping.mapper import RENEW_S, PortMapper
 from failover.net.tickets import Ticket
 from failover.node.membership import own_address
-from tests.unit.net.fake_router import PUBLIC_IP, FakeRouter
+from tests.unit.net.support.fake_router import PUBLIC_IP, FakeRouter
 
 pytestmark = pytest.mark.virtual_time
 SETTINGS = failover.Settings(port_mapping=True)

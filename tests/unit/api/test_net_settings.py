@@ -5,13 +5,13 @@ import stat
 
 import pytest
 import trio
-from world import Ledger, in_virtual_time, settled, until
 
 import failover
 from failover import Faults, FaultSettings, NetSettings
 from failover.net.diagnostics import pcap
 from failover.net.diagnostics.keylog import KeyRing
 from failover.net.diagnostics.tapped_transport import TYPE_OPENED
+from tests.unit.support.world import Ledger, in_virtual_time, settled, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 BAD = Faults(loss=0.05, duplication=0.02, delay_s=0.02, jitter_s=0.02, reordering=0.02)

@@ -10,10 +10,10 @@ from types import SimpleNamespace
 import pytest
 import trio
 import trio.lowlevel
-from world import Ledger, until
 
 import failover
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
+from tests.unit.support.world import Ledger, until
 
 PAGE = Path(__file__).parents[3] / "docs" / "how-to" / "bring-your-own-transport.md"
 COMMAND = b"the treasure lies under the old oak"

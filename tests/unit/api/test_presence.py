@@ -12,7 +12,7 @@ from failover import MemberConnected, MemberDisconnected, MemberJoined, MemberLe
 from failover.node.membership import absent_members, changes
 from failover.node.membership.presence import KEEPALIVE_GAP_S, Presence
 from failover.node.runtime.event_queue import EVENTS_MAX, EventQueue
-from tests.unit.api.world import Player, host_of, settled, until
+from tests.unit.support.world import Player, host_of, settled, until
 
 pytestmark = pytest.mark.virtual_time
 

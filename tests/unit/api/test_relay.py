@@ -7,8 +7,6 @@ from dataclasses import replace
 
 import pytest
 import trio
-from test_short_codes import lan  # noqa: F401 - a fixture
-from world import Air, Ledger, host_of, in_virtual_time, settled, until, virtual_surroundings, voters
 
 import failover
 from failover.net.addresses import Address
@@ -17,7 +15,18 @@ from failover.net.relay import names
 from failover.net.relay.server import STARTING_S, RelayServer
 from failover.net.relay.serving import handle_batch
 from failover.net.tickets import Ticket
-from tests.tiers import long
+from tests.support.tiers import long
+from tests.unit.api.test_short_codes import lan  # noqa: F401 - a fixture
+from tests.unit.support.world import (
+    Air,
+    Ledger,
+    host_of,
+    in_virtual_time,
+    settled,
+    until,
+    virtual_surroundings,
+    voters,
+)
 
 # ruff: noqa: F811 - the tests request the imported fixture by its name
 pytestmark = [pytest.mark.trio(run=in_virtual_time), pytest.mark.usefixtures("lan")]
@@ -257,7 +266,7 @@ async def test_a_member_warns_if_another_game_has_taken_its_slot_during_an_outag
 
 @pytest.mark.slow
 async def test_a_large_state_passes_the_relays_rate_limit_without_a_host_migration(world, monkeypatch):
-    monkeypatch.setattr("world.DELAY_S", 0.01)
+    monkeypatch.setattr("tests.unit.support.world.DELAY_S", 0.01)
     relay = Relay(world)
     players, code = await start_game(world, relay.name)
     term = players[0].member.status().term

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import json
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode does not extend `sys.path`
-
-from tests.unit.api.public_api import public_api
+from tests.unit.api.programs.public_api import public_api
 
 RELEASES = sorted((Path(__file__).parent / "data").glob("released-*.json"))
 

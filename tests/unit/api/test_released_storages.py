@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import shutil
-import sys
 from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode does not extend `sys.path`
-
 import failover
 from failover.machines import open_dictionary
-from tests.unit.api.make_storage import CONTENT
+from tests.unit.api.programs.make_storage import CONTENT
 
 STORAGES = sorted((Path(__file__).parent / "data").glob("storage-*.db"))
 

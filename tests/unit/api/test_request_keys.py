@@ -2,11 +2,11 @@
 
 import pytest
 import trio
-from world import Ledger, host_of, in_virtual_time, settled, until
 
 import failover
 from failover.messages import KeyedAsk
 from failover.state.deduplication import KEYS_MAX
+from tests.unit.support.world import Ledger, host_of, in_virtual_time, settled, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -2,9 +2,9 @@
 
 import pytest
 import trio
-from world import Air, Ledger, World, host_of, in_virtual_time, settled, until
 
 import failover
+from tests.unit.support.world import Air, Ledger, World, host_of, in_virtual_time, settled, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

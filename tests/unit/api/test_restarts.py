@@ -8,11 +8,11 @@ from itertools import permutations
 
 import pytest
 import trio
-from world import Player, World, in_virtual_time, settled, until, voters
 
 import failover
 from failover.storage.memory import MemoryStorage
-from tests.tiers import long
+from tests.support.tiers import long
+from tests.unit.support.world import Player, World, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

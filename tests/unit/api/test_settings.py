@@ -4,9 +4,9 @@ import dataclasses
 import math
 
 import pytest
-from world import in_virtual_time
 
 import failover
+from tests.unit.support.world import in_virtual_time
 
 
 @pytest.mark.parametrize(

@@ -8,15 +8,15 @@ from functools import partial
 
 import pytest
 import trio
-from world import Air, Ledger, World, in_virtual_time, until
 
 import failover
 from failover.net.addresses import Address
 from failover.net.lan import lan_sockets
 from failover.net.lan.lan_sockets import UdpLanSockets
 from failover.net.lan.short_code_exchange import LISTED
-from tests.unit.api.memory_lan import MemoryLan, MemoryLanSockets
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
+from tests.unit.support.memory_lan import MemoryLan, MemoryLanSockets
+from tests.unit.support.world import Air, Ledger, World, in_virtual_time, until
 
 IN_VIRTUAL_TIME = pytest.mark.trio(run=in_virtual_time)
 

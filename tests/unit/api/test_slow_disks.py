@@ -7,7 +7,6 @@ from itertools import pairwise
 
 import pytest
 import trio
-from world import in_virtual_time, settled, until, voters
 
 import failover
 from failover.node.runtime.disk_writer import Done, Job
@@ -15,6 +14,7 @@ from failover.raft.core import Core
 from failover.raft.effects import Write
 from failover.raft.messages import HeartbeatResponse
 from failover.storage.memory import MemoryStorage
+from tests.unit.support.world import in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -4,10 +4,10 @@ import socket
 
 import pytest
 import trio
-from world import Ledger, until
 
 import failover
-from tests.instrumentation import RELAXED
+from tests.support.instrumentation import RELAXED
+from tests.unit.support.world import Ledger, until
 
 
 async def test_members_on_loopback_with_sqlite_commit_hand_over_and_resume(tmp_path):

@@ -8,11 +8,11 @@ from collections import Counter
 
 import pytest
 import trio
-from world import Ledger, in_virtual_time, until
 
 import failover
 from failover.node import status
-from tests.tiers import long
+from tests.support.tiers import long
+from tests.unit.support.world import Ledger, in_virtual_time, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -6,11 +6,11 @@ from concurrent.futures import Future
 
 import pytest
 import trio
-from world import Ledger
 
 import failover
-from tests.instrumentation import RELAXED
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import DEADLINE_S, wait_for
+from tests.unit.support.world import Ledger
 
 
 def test_a_synchronous_program_creates_joins_commits_and_resumes(tmp_path):

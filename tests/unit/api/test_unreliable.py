@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 import trio
-from world import host_of, in_virtual_time, until
 
 import failover
 from failover.net import frames
 from failover.net.frames import Direction
+from tests.unit.support.world import host_of, in_virtual_time, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

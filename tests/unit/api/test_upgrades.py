@@ -14,7 +14,6 @@ import pytest
 import trio
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from world import Air, Ledger, Player, World, host_of, in_virtual_time, settled, until, voters
 
 import failover
 from failover.events import MemberJoined, Stopped, VersionRaised
@@ -24,7 +23,8 @@ from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import ACTIONS, RECORDS, Admit, Caller, CloseInvite, MemberInfo, SystemCommand
 from failover.state.state_machine import WitnessMachine
 from failover.storage.memory import MemoryStorage
-from tests.tiers import by_tier
+from tests.support.tiers import by_tier
+from tests.unit.support.world import Air, Ledger, Player, World, host_of, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 import trio
-from world import host_of, in_virtual_time, settled, until, voters
 
 import failover
 from failover.ids import MemberId
@@ -13,6 +12,7 @@ from failover.net.tickets import Ticket
 from failover.raft.timing import Timing
 from failover.state.cluster_info import ADMITTED
 from failover.state.log_records import AdmitWitness, MemberInfo
+from tests.unit.support.world import host_of, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from demo_game.play.ending_signals import shutdown_signals
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 
 @pytest.mark.skipif(not hasattr(signal, "SIGHUP"), reason="this system has no SIGHUP")

@@ -13,8 +13,8 @@ import failover
 from demo_game.table.table import Phase, Table
 from demo_game.window.member.browser import Browser
 from demo_game.window.member.invitation import Invitation
+from tests.support.waiting import wait_for
 from tests.ui.scenes import table_of
-from tests.waiting import wait_for
 
 ADA, BJOERN = "Ada", "Björn"
 

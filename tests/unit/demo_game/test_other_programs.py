@@ -13,8 +13,8 @@ from demo_game.play.session import SessionConfig
 from demo_game.table.machine import Hexhold
 from demo_game.window.member.link import Link
 from failover.state.state_machine import WitnessMachine
-from tests.unit.api.world import Air, Ledger, World, in_virtual_time
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
+from tests.unit.support.world import Air, Ledger, World, in_virtual_time
 
 
 class Counter(Ledger):

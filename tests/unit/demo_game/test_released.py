@@ -16,7 +16,7 @@ from demo_game.replay.verify import verify
 from demo_game.table.commands import Accepted, EndTurn, Order, decode_reply_untrusted, encode_order
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 DATA = Path(__file__).parent / "data"
 

@@ -51,7 +51,7 @@ from demo_game.table.commands import (
 from demo_game.table.machine import digest_of
 from demo_game.table.plausibility import validation_error
 from demo_game.table.table import Phase, Table
-from tests.tiers import long
+from tests.support.tiers import long
 from tests.ui.replays import RecordedTable
 
 MEMBERS = tuple(bytes([number]) * 32 for number in range(1, 4))

@@ -17,7 +17,7 @@ from demo_game.play.host_function import Pace, server
 from demo_game.table.machine import Hexhold
 from demo_game.terminal import console
 from failover.storage.memory import MemoryStorage
-from tests.unit.api.world import Air, Player, World, in_virtual_time, settled, until, voters
+from tests.unit.support.world import Air, Player, World, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -3,11 +3,11 @@
 import itertools
 
 import pytest
-from memory_network import CODEC, SECRETS, Network, append, meet, notice, pair
 
 from failover.net.addresses import Address
 from failover.net.peer.timings import NetTimings
 from failover.net.secrets import Secrets
+from tests.unit.net.support.memory_network import CODEC, SECRETS, Network, append, meet, notice, pair
 
 TIMINGS = NetTimings()
 

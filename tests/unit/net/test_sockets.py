@@ -11,13 +11,13 @@ import time
 
 import pytest
 import trio
-from memory_network import CLUSTER, CODEC, SECRETS, append, notice
 
 from failover.errors import BadAddress, PortInUse
 from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.sockets import Transport, UdpTransport
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
+from tests.unit.net.support.memory_network import CLUSTER, CODEC, SECRETS, append, notice
 
 
 async def run_peers(peers: Peers, transport: Transport) -> None:

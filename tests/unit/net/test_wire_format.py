@@ -15,17 +15,17 @@ from typing import get_args
 
 import cbor2
 import pytest
-import wire_page
-import xchacha
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
-from make_golden import FILE, golden, readable, text_of
+
+from tests.unit.net.programs.make_golden import FILE, golden, readable, text_of
+from tests.unit.net.support import wire_page, xchacha
 
 PAGE = wire_page.parse(wire_page.PAGE.read_text(encoding="utf-8"))
 GOLDEN = json.loads(FILE.read_text(encoding="utf-8"))
 KEYS = {name: bytes.fromhex(value) for name, value in GOLDEN["keys"].items()}
-AGAIN = "the wire format has changed; run `python -m tests.unit.net.make_golden` and review the diff"
+AGAIN = "the wire format has changed; run `python -m tests.unit.net.programs.make_golden` and review the diff"
 
 
 # An independent decoder, built from cryptographic primitives and the page.
@@ -195,7 +195,7 @@ def test_the_golden_ticket_decodes_to_its_expected_fields():
 
 def test_real_traffic_can_be_decoded_from_the_page_alone():
     """Two `Peers` exchange a handshake, a message and a batch. Their ephemeral keys are captured from the RNG."""
-    from memory_network import CLUSTER, SECRETS, Network, append, notice
+    from tests.unit.net.support.memory_network import CLUSTER, SECRETS, Network, append, notice
 
     network = Network(7)
     drawn: list[bytes] = []

@@ -12,9 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import wire_page
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from spake2 import SPAKE2_A
+
+from tests.unit.net.support import wire_page
 
 FILE = Path(__file__).parent / "data" / "golden_codes.json"
 PAGE = wire_page.parse(wire_page.PAGE.read_text(encoding="utf-8"))
@@ -28,7 +29,7 @@ GOLDEN_ANNOUNCEMENT = (
 def golden() -> dict[str, Any]:
     """Record one exchange with a fixed seed, along with the client's random bytes."""
     from failover.net.lan import short_code_client
-    from tests.unit.net.code_world import CODE, TICKET, CodeLan
+    from tests.unit.net.support.short_code_world import CODE, TICKET, CodeLan
 
     drawn: list[bytes] = []
 
@@ -60,7 +61,7 @@ def golden() -> dict[str, Any]:
 
 def golden_listing() -> list[str]:
     """Record a query for listed games and one reply."""
-    from tests.unit.net.code_world import CodeLan
+    from tests.unit.net.support.short_code_world import CodeLan
 
     lan = CodeLan(seed=75)
     lan.giver(title=TITLE)

@@ -11,7 +11,6 @@ from types import SimpleNamespace
 
 import pytest
 import trio
-from tally import Tally
 
 import failover
 from failover.net.peers import Peers
@@ -21,8 +20,9 @@ from failover.node.runtime.engine import Engine
 from failover.node.runtime.heartbeat_thread import HeartbeatThread
 from failover.raft.core import Core
 from failover.raft.effects import Write
-from tests.instrumentation import RELAXED
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import DEADLINE_S, wait_for
+from tests.unit.support.tally import Tally
 
 SETTINGS = replace(RELAXED, request_timeout_s=DEADLINE_S, serve_hang_s=DEADLINE_S, exit_notice=False)
 REQUESTS = 120

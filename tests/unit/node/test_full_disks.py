@@ -9,16 +9,16 @@ from functools import partial
 from typing import Any
 
 import pytest
-import tally
 import trio
-from tally import until, voters
 
 import failover
 from failover.raft.core import Core
 from failover.raft.messages import AppendResponse, VoteResponse
 from failover.storage.memory import MemoryStorage
-from tests.instrumentation import RELAXED
-from tests.waiting import DEADLINE_S
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import DEADLINE_S
+from tests.unit.support import tally
+from tests.unit.support.tally import until, voters
 
 TIMING = replace(RELAXED.timing, write_stall_s=0.25)
 member = partial(tally.member, settings=failover.Settings(timing=TIMING))  # real time: a thread writes to the disk

@@ -17,13 +17,13 @@ from types import FrameType
 
 import pytest
 import trio
-from tally import until
 
 import failover
 import failover.machines
 from failover.node.runtime.trio_tools import ki_protected
-from tests.processes.worker import Ledger
-from tests.waiting import DEADLINE_S
+from tests.processes.programs.worker import Ledger
+from tests.support.waiting import DEADLINE_S
+from tests.unit.support.tally import until
 
 LIBRARY = str(Path(failover.__file__).parent)
 
@@ -143,7 +143,7 @@ def test_ki_protected_covers_every_kind_of_method_but_not_the_callers_code():
 
 PROGRAM = """
 import trio, failover
-from tally import Tally
+from tests.unit.support.tally import Tally
 
 async def main():
     async with failover.open_member(Tally(), found=True, bind="127.0.0.1") as member{nursery}:
@@ -166,7 +166,7 @@ except* KeyboardInterrupt:
 @pytest.mark.parametrize("nursery", ["", ", trio.open_nursery() as nursery"])
 def test_a_program_can_catch_ctrl_c_as_documented(nursery):
     program = PROGRAM.format(nursery=nursery)
-    folders = os.pathsep.join([str(Path(__file__).parent), *sys.path])
+    folders = os.pathsep.join(sys.path)
     with subprocess.Popen(
         [sys.executable, "-c", program],
         stdout=subprocess.PIPE,

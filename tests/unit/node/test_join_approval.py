@@ -7,7 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 import trio
-from tally import member, new_replica, until
 
 import failover
 from failover.errors import BadSettings
@@ -19,8 +18,9 @@ from failover.node.membership.joiners import Joiners
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, MemberInfo, NewSecrets, OpenInvite, RemoveMember
 from failover.state.replica import Replica
+from tests.support.waiting import DEADLINE_S
 from tests.unit.node.test_membership import SECRETS, A, B, C, apply
-from tests.waiting import DEADLINE_S
+from tests.unit.support.tally import member, new_replica, until
 
 pytestmark = pytest.mark.virtual_time
 

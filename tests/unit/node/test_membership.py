@@ -7,7 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 import trio
-from tally import A, member, new_replica, until, voters
 
 import failover
 from failover.errors import StorageFailed
@@ -35,6 +34,7 @@ from failover.state.log_records import (
 )
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
+from tests.unit.support.tally import A, member, new_replica, until, voters
 
 pytestmark = pytest.mark.virtual_time
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 import trio
-from tally import Tally, air, member, until, voters
 
 import failover
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
+from tests.unit.support.tally import Tally, air, member, until, voters
 
 pytestmark = pytest.mark.virtual_time
 

@@ -10,12 +10,12 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from tally import Tally
 
 import failover
 from failover import member_thread
 from failover.node import node
 from failover.node.runtime.process_timing import punctual_timers, switch_interval_s, switch_threads_quickly
+from tests.unit.support.tally import Tally
 
 
 class Library:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 import trio
-from tally import member
 
 import failover
+from tests.unit.support.tally import member
 
 pytestmark = pytest.mark.virtual_time
 

@@ -11,7 +11,6 @@ import trio
 import trio.testing
 from hypothesis import given
 from hypothesis import strategies as st
-from tally import context_of, member
 
 import failover
 from failover.ids import MemberId, Term
@@ -19,6 +18,7 @@ from failover.messages import Answer, Verdict
 from failover.node.requests.client import RequestClient
 from failover.state.deduplication import WINDOW, ClientSessions
 from failover.state.log_records import Caller
+from tests.unit.support.tally import context_of, member
 
 pytestmark = pytest.mark.virtual_time
 

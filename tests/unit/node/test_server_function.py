@@ -6,10 +6,10 @@ from collections.abc import Callable
 
 import pytest
 import trio
-from tally import air, member, until, voters
 
 import failover
-from tests.unit.api.world import virtual_surroundings
+from tests.unit.support.tally import air, member, until, voters
+from tests.unit.support.world import virtual_surroundings
 
 pytestmark = pytest.mark.virtual_time
 

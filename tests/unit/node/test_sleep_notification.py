@@ -17,7 +17,7 @@ import trio.testing
 
 from failover.node.hosting import sleep_notification
 from failover.node.hosting.sleep_notification import watch_sleep
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 SUSPEND, RESUME_BY_USER, RESUME = 0x4, 0x7, 0x12
 CAN_SLEEP, WILL_SLEEP, WILL_NOT_SLEEP, HAS_POWERED_ON = 0xE0000270, 0xE0000280, 0xE0000290, 0xE0000300

@@ -13,7 +13,6 @@ from unittest.mock import patch
 
 import pytest
 import trio
-from tally import Tally, member, new_replica, until
 
 import failover
 from failover.ids import LogIndex, MemberId
@@ -22,6 +21,7 @@ from failover.node.recovery.snapshots import BACKLOG_MAX, CHUNK_SIZE, IN_MEMORY_
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
 from failover.storage.sqlite import SqliteStorage
+from tests.unit.support.tally import Tally, member, new_replica, until
 
 pytestmark = pytest.mark.virtual_time
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 import trio
-from tally import member
 
 import failover
 from failover.node.runtime.main_loop import MainLoop
+from tests.unit.support.tally import member
 
 pytestmark = pytest.mark.virtual_time
 

@@ -14,8 +14,8 @@ import trio
 import failover
 from failover.node.hosting import watchdog, watchdog_command, watchdog_runner
 from tests.benchmarks.machine import Store
-from tests.instrumentation import RELAXED
-from tests.waiting import DEADLINE_S, POLL_INTERVAL_S
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import DEADLINE_S, POLL_INTERVAL_S
 
 LINUX_ONLY = pytest.mark.skipif(sys.platform != "linux", reason="tests Linux's process handles")
 

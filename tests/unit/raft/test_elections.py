@@ -8,7 +8,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, log_of, pre_vote, vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.membership import Membership
@@ -22,6 +21,7 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.status import Role
+from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, log_of, pre_vote, vote
 
 
 def pre_yes(bench: Bench, *voters) -> Bench:

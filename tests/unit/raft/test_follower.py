@@ -6,7 +6,6 @@ A "symptom" cites a bug in another Raft implementation.
 from __future__ import annotations
 
 import pytest
-from harness import FAR, THREE, A, B, Bench, C, D, append, beat, entry, log_of, meta, vote
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -14,6 +13,7 @@ from failover.ids import LogIndex, Term
 from failover.raft.follower import BUFFERED_BYTES_MAX, BUFFERED_MESSAGES_MAX
 from failover.raft.log import Log
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, HeartbeatResponse, PreVoteRequest
+from tests.unit.raft.support.harness import FAR, THREE, A, B, Bench, C, D, append, beat, entry, log_of, meta, vote
 
 
 def follower(*terms: int, **options) -> Bench:

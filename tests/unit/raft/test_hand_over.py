@@ -8,7 +8,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from harness import FAR, THREE, TIMING, A, B, Bench, C, D, E, append, beat, log_of, meta, pre_vote, vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.effects import StopReason
@@ -27,6 +26,23 @@ from failover.raft.messages import (
 )
 from failover.raft.policy.backoff import DiskTimeout
 from failover.raft.status import Role
+from tests.unit.raft.support.harness import (
+    FAR,
+    THREE,
+    TIMING,
+    A,
+    B,
+    Bench,
+    C,
+    D,
+    E,
+    append,
+    beat,
+    log_of,
+    meta,
+    pre_vote,
+    vote,
+)
 
 RELEASE = Release(A, Term(2))
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from cluster import Cluster, cluster_of
-from harness import FAR, THREE, TIMING, A, B, Bench, C, D, E, beat, log_of, pre_vote, vote
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -23,6 +21,8 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.policy.ranking import HINT_STEP, Debounce, MemberHealth, Ranking, fittest_first
+from tests.unit.raft.support.cluster import Cluster, cluster_of
+from tests.unit.raft.support.harness import FAR, THREE, TIMING, A, B, Bench, C, D, E, beat, log_of, pre_vote, vote
 
 VOTERS = frozenset((A, B, C))
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 
 import pytest
-from harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, log_of, pre_vote, vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.effects import StopReason
@@ -20,6 +19,7 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.timing import LEASE_FRACTION
+from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, log_of, pre_vote, vote
 
 
 def test_a_lease_ends_before_its_promise_under_any_tolerated_clock_drift():

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import pytest
-from harness import FAR, THREE, TIMING, A, B, Bench, C, D, beat, entry, log_of
 
 from failover.ids import LogIndex, Term
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, HeartbeatResponse, PreVoteRequest
 from tests.simulation.support.core.member import SimulatedMember
 from tests.simulation.support.core.simulation import CoreSimulation
-from tests.tiers import by_tier, long
+from tests.support.tiers import by_tier, long
+from tests.unit.raft.support.harness import FAR, THREE, TIMING, A, B, Bench, C, D, beat, entry, log_of
 
 PLAYS_ON_WITHIN_S = 5.0
 

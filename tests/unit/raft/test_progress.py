@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from harness import A, B, Bench, C, entry
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -13,6 +12,7 @@ from failover.ids import LogIndex, Term
 from failover.raft.messages import AppendEntries
 from failover.raft.progress import CAUGHT_UP_ENTRIES, Progress, Sending
 from failover.raft.timing import Timing
+from tests.unit.raft.support.harness import A, B, Bench, C, entry
 
 TIMING = replace(Timing(), window_messages=4, window_bytes=1000)
 

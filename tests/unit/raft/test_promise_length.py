@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from cluster import Cluster, cluster_of
-from harness import FAR, TIMING, A, B, Bench, C, beat, log_of
 
 from failover.errors import BadSettings
 from failover.ids import Term
@@ -14,6 +12,8 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Heartbeat, HeartbeatResponse, PreVoteResponse, VoteResponse
 from failover.raft.policy.promise_length import BACKOFF_HALF_LIFE_S, PromiseLength
 from failover.raft.timing import LEASE_FRACTION, Timing
+from tests.unit.raft.support.cluster import Cluster, cluster_of
+from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, beat, log_of
 
 DEFAULT = Timing()
 

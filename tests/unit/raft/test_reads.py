@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from harness import THREE, A, B, Bench, C, D, E, beat, log_of
-
 from failover.ids import LogIndex, Term
 from failover.raft.effects import ReadAnswer
 from failover.raft.membership import Membership
 from failover.raft.messages import Heartbeat, HeartbeatResponse
 from failover.raft.reads import READS_MAX
+from tests.unit.raft.support.harness import THREE, A, B, Bench, C, D, E, beat, log_of
 
 
 def host(**options) -> Bench:

@@ -5,8 +5,6 @@ from __future__ import annotations
 from hashlib import sha256
 
 import pytest
-from cluster import Cluster, cluster_of
-from harness import A, B, Bench, C, D, E, beat, log_of, pre_vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.membership import Membership
@@ -18,6 +16,8 @@ from failover.raft.messages import (
     ReleaseNotice,
 )
 from failover.raft.timing import Timing
+from tests.unit.raft.support.cluster import Cluster, cluster_of
+from tests.unit.raft.support.harness import A, B, Bench, C, D, E, beat, log_of, pre_vote
 
 DEFAULT = Timing()
 SECRET = bytes(range(32))

@@ -11,8 +11,9 @@ import os
 from pathlib import Path
 
 import pytest
-import script_language
-from script_conditions import ScriptError
+
+from tests.unit.raft.support import script_language
+from tests.unit.raft.support.script_conditions import ScriptError
 
 SCRIPTS = sorted((Path(__file__).parent / "scripts").glob("*.txt"))
 REWRITE = os.environ.get("SCRIPTS_REWRITE") == "1"

@@ -6,7 +6,6 @@ from dataclasses import replace
 from itertools import pairwise
 
 import pytest
-from harness import FAR, THREE, TIMING, A, B, Bench, C, append, beat, entry, log_of, meta
 
 from failover.ids import LogIndex, Term
 from failover.raft.effects import SnapshotMeta
@@ -15,6 +14,7 @@ from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, InstallSnapshot
 from failover.raft.progress import RETRANSMIT_MAX_S
 from failover.raft.timing import Timing
+from tests.unit.raft.support.harness import FAR, THREE, TIMING, A, B, Bench, C, append, beat, entry, log_of, meta
 
 SMALL = replace(TIMING, snapshot_entries=10, kept_entries=3)
 NONE_KEPT = replace(TIMING, snapshot_entries=10, kept_entries=0)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from harness import FAR, TIMING, A, B, Bench, C, D, append, beat, log_of, meta
 
 from failover.ids import LogIndex, Term
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendResponse, HandOver, InstallSnapshot, PreVoteRequest, Release
 from failover.raft.status import Role
+from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, D, append, beat, log_of, meta
 
 WITNESSED = Membership(frozenset((A, B, C)), witnesses=frozenset((C,)))
 """A and B are players; C is a witness."""

@@ -24,9 +24,9 @@ from failover.rooms import (
     move,
     saved_rooms,
 )
-from tests.unit.api.world import until
-from tests.unit.rooms.games import Diary, OpenDiary, SecretDiary
-from tests.unit.rooms.party import Party
+from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
+from tests.unit.rooms.support.players import Party
+from tests.unit.support.world import until
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
 

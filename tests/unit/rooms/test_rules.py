@@ -14,7 +14,7 @@ from failover.rooms import Game, InvalidMove, LocalRoom, move, timer
 from failover.rooms.conversion import encode
 from failover.rooms.machine import RoomMachine, parse_reply
 from failover.rooms.schema import schema_of
-from tests.unit.rooms.games import Diary, OpenDiary, SecretDiary
+from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 
 NAMES = ["Ada", "Ben", "Cyn"]
 

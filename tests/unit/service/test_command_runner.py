@@ -20,7 +20,7 @@ from failover.service import command_runner, command_supervisor
 from failover.service.checks import check_http
 from failover.service.command_runner import CommandRunner
 from failover.service.reports import Report
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="the supervisor requires POSIX")
 

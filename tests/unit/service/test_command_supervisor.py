@@ -13,7 +13,7 @@ import pytest
 
 from failover.service import command_supervisor
 from failover.service.protection import supervisor_command
-from tests.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.skipif(not command_supervisor.HAS_PROC, reason="the supervisor finds daemons in /proc")
 

@@ -13,9 +13,7 @@ from typing import Any
 import cbor2
 import pytest
 import trio
-from http_client import TOKEN, WITH_TOKEN, ServedMember
 from prometheus_client.parser import text_string_to_metric_families
-from world import host_of, in_virtual_time, until
 
 import failover
 from failover.http.member_api import member_handlers
@@ -26,6 +24,8 @@ from failover.service import ServiceMachine, command_runner, reports
 from failover.service.cluster_file import service_settings
 from failover.service.command_runner import CommandRunner
 from failover.service.coordinator import Coordinator
+from tests.unit.support.http_client import TOKEN, WITH_TOKEN, ServedMember
+from tests.unit.support.world import host_of, in_virtual_time, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 

@@ -6,12 +6,12 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from tally import Tally, new_replica
 
 from failover.errors import MalformedBytes
 from failover.ids import LogIndex
 from failover.state.replica import Replica
 from failover.state.snapshot_format import framed, unframed_untrusted
+from tests.unit.support.tally import Tally, new_replica
 
 
 def tables_of(replica: Replica) -> list[Any]:

@@ -8,7 +8,6 @@ from types import SimpleNamespace
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tally import A, Tally, member, until
 
 from failover.errors import MachineFailed, UsageError, WrongVersion
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
@@ -38,6 +37,7 @@ from failover.state.log_records import (
 from failover.state.replica import Replica
 from failover.state.snapshot_format import framed, unframed_untrusted
 from failover.state.state_machine import Context, WitnessMachine
+from tests.unit.support.tally import A, Tally, member, until
 
 B, C = (MemberId(letter * 32) for letter in (b"b", b"c"))
 SECRETS = Secrets(1, bytes(32), bytes(32))

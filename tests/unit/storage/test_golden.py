@@ -7,12 +7,9 @@ from __future__ import annotations
 
 import json
 import shutil
-import sys
 from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).parents[3]))  # pytest's importlib mode does not extend `sys.path`
 
 import failover
 from failover.net.secrets import Secrets
@@ -20,7 +17,16 @@ from failover.raft.membership import Membership
 from failover.state.log_records import ACTIONS, RECORDS, SystemCommand
 from failover.storage.inspection import inspect_storage
 from failover.storage.sqlite import SqliteStorage
-from tests.unit.storage.make_golden import FILE, PLACE, SAYS, Sayings, golden_log, read_contents, says, write
+from tests.unit.storage.programs.make_golden import (
+    FILE,
+    PLACE,
+    SAYS,
+    Sayings,
+    golden_log,
+    read_contents,
+    says,
+    write,
+)
 
 
 @pytest.fixture

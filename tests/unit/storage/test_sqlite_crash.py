@@ -10,7 +10,7 @@ import pytest
 
 from demo_game.showcase.process_end import interpreter, interpreter_environment
 from failover.storage.sqlite import SqliteStorage
-from tests.tiers import long
+from tests.support.tiers import long
 
 # Each round truncates, appends and updates the hard state, and some also snapshot and compact. Both the entries
 # and the hard state use the round number as their term, so a partial round would be visible. The writer prints the

@@ -14,7 +14,7 @@ from failover.ids import LogIndex
 from failover.raft.effects import Write
 from failover.storage import record_format as records
 from failover.storage.sqlite import SqliteStorage
-from tests.tiers import by_tier
+from tests.support.tiers import by_tier
 
 
 def everything(storage: SqliteStorage) -> object:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 
 import pytest
-from histories import REFUSED, SILENT, UNKNOWN, Span, history_of
 
 from failover.testing import ANY_REPLY, Append, AppendOnlyList, History, Outcome, Violation, check_exactly_once
 from failover.testing.linearizability.history import prefix
 from failover.testing.linearizability.models import Chain
+from tests.unit.testing.support.histories import REFUSED, SILENT, UNKNOWN, Span, history_of
 
 
 def test_an_operation_records_its_invocation_and_its_outcome():

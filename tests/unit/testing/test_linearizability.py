@@ -6,7 +6,6 @@ import random
 from dataclasses import replace
 
 import pytest
-from histories import REFUSED, SILENT, UNKNOWN, Span, history_of, is_linearizable_by_brute_force, random_spans
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -29,6 +28,15 @@ from failover.testing import (
     Write,
     check_linearizable,
     check_order,
+)
+from tests.unit.testing.support.histories import (
+    REFUSED,
+    SILENT,
+    UNKNOWN,
+    Span,
+    history_of,
+    is_linearizable_by_brute_force,
+    random_spans,
 )
 
 REGISTER, COUNTER, LIST, MAP = Register(0), Counter(), AppendOnlyList(), KeyValue()

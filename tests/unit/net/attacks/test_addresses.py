@@ -1,12 +1,11 @@
 """Known attacks that use forged or advertised addresses (tests/guide/attacks.md)."""
 
-from attackers import STRANGER
-from memory_network import Network, meet, notice, pair
-
 from failover.ids import MemberId
 from failover.net.addresses import Address
 from failover.net.crypto.noise import public_key
 from failover.net.peer.initiator import ALL_CLAIMED_BURST, ALL_CLAIMED_PER_S
+from tests.unit.net.support.attackers import STRANGER
+from tests.unit.net.support.memory_network import Network, meet, notice, pair
 
 
 def test_a_rewritten_source_address_does_not_hijack_a_peer():

@@ -1,12 +1,12 @@
 """Known attacks on encrypted channels and their nonce counters (tests/guide/attacks.md)."""
 
 import pytest
-from attackers import STRANGER
-from memory_network import Network, meet, notice, pair
 
 from failover.net import frames
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.replay_window import COUNTER_LIMIT
+from tests.unit.net.support.attackers import STRANGER
+from tests.unit.net.support.memory_network import Network, meet, notice, pair
 
 
 def talk(network, sender, receiver, number):

@@ -6,11 +6,11 @@ import itertools
 from pathlib import Path
 
 import pytest
-from attackers import STRANGER, initiation_by_thief_of, initiation_to
-from memory_network import SECRETS, Network, meet, notice, pair
 
 from failover.net.crypto import handshake, noise
 from failover.storage.memory import MemoryStorage
+from tests.unit.net.support.attackers import STRANGER, initiation_by_thief_of, initiation_to
+from tests.unit.net.support.memory_network import SECRETS, Network, meet, notice, pair
 
 NET = Path(handshake.__file__).parent
 YEARS_MS = 10 * 365 * 86_400 * 1_000

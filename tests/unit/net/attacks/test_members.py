@@ -5,11 +5,11 @@ import tracemalloc
 
 import cbor2
 import pytest
-from memory_network import CODEC, Network, append, notice, pair
 
 from failover.encoding.codec import load_untrusted
 from failover.errors import MalformedBytes
 from failover.net import frames
+from tests.unit.net.support.memory_network import CODEC, Network, append, notice, pair
 
 MIB = 1 << 20
 

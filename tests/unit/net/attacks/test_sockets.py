@@ -9,7 +9,7 @@ import trio
 import failover
 from failover.net.addresses import Address
 from failover.net.sockets import UdpTransport
-from tests.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S
 
 STRANGER = Address("192.0.2.66", 666)
 

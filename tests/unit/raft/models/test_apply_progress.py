@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from harness import TIMING, log_of, meta
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
@@ -15,6 +14,7 @@ from failover.ids import LogIndex, Term
 from failover.raft.apply_progress import APPLY_BATCH_SIZE, ApplyProgress
 from failover.raft.log import Log, total_size
 from failover.raft.messages import Entry
+from tests.unit.raft.support.harness import TIMING, log_of, meta
 
 SMALL = replace(TIMING, snapshot_entries=20, snapshot_bytes=4000, kept_entries=5)
 

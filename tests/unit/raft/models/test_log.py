@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from harness import THREE, A, B, C
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
@@ -19,6 +18,7 @@ from failover.raft.effects import SnapshotMeta
 from failover.raft.log import Log, MembershipAt, total_size
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
+from tests.unit.raft.support.harness import THREE, A, B, C
 
 TWO = Membership(frozenset((A, B)))
 LEARNING = Membership(frozenset((A, B)), learners=frozenset((C,)))

@@ -10,7 +10,6 @@ from __future__ import annotations
 import math
 
 import pytest
-from harness import A, B, C, D, E
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_state_machine_as_test
@@ -19,6 +18,7 @@ from failover.ids import Term
 from failover.raft.lease import ROUNDS_KEPT, Lease, Promise
 from failover.raft.membership import Membership
 from failover.raft.timing import LEASE_FRACTION, Timing
+from tests.unit.raft.support.harness import A, B, C, D, E
 
 MAX_S = 1.0
 terms = st.integers(1, 4).map(Term)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
-from harness import TIMING, entry
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
@@ -14,6 +13,7 @@ from failover.ids import LogIndex, Term
 from failover.raft.log import total_size
 from failover.raft.messages import AppendEntries
 from failover.raft.progress import RETRANSMIT_MAX_S, Progress, Sending
+from tests.unit.raft.support.harness import TIMING, entry
 
 SMALL = replace(TIMING, window_messages=4, window_bytes=1000)
 LAST = 400

@@ -5,8 +5,6 @@
 from __future__ import annotations
 
 import pytest
-from cluster import cluster_of
-from harness import FAR, TIMING, A, B, Bench, C, append, beat, log_of, pre_vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.messages import (
@@ -21,6 +19,8 @@ from failover.raft.messages import (
 )
 from failover.raft.status import Role
 from failover.raft.timing import LEASE_FRACTION
+from tests.unit.raft.support.cluster import cluster_of
+from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, append, beat, log_of, pre_vote
 
 # --- 3.10: leadership transfer ---
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from cluster import cluster_of
-from harness import FAR, A, B, Bench, C, append, beat, log_of, pre_vote, vote
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -20,6 +18,8 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.status import Role
+from tests.unit.raft.support.cluster import cluster_of
+from tests.unit.raft.support.harness import FAR, A, B, Bench, C, append, beat, log_of, pre_vote, vote
 
 # --- State ---
 

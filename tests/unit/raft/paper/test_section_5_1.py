@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from cluster import cluster_of
-from harness import FAR, THREE, A, B, Bench, C, D, E, append, beat, vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.messages import (
@@ -21,6 +19,8 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.status import Role
+from tests.unit.raft.support.cluster import cluster_of
+from tests.unit.raft.support.harness import FAR, THREE, A, B, Bench, C, D, E, append, beat, vote
 
 
 def candidate() -> Bench:

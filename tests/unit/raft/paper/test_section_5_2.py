@@ -6,8 +6,6 @@ import random
 from itertools import pairwise
 
 import pytest
-from cluster import cluster_of
-from harness import FAR, TIMING, A, B, Bench, C, append, beat, log_of
 
 from failover.ids import Term
 from failover.raft.core import Core
@@ -21,6 +19,8 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.status import Role
+from tests.unit.raft.support.cluster import cluster_of
+from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, append, beat, log_of
 
 
 def candidate(me=A) -> Bench:

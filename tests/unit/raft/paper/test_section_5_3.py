@@ -5,8 +5,6 @@ from __future__ import annotations
 from itertools import pairwise
 
 import pytest
-from cluster import Cluster, cluster_of
-from harness import FAR, A, B, Bench, C, D, E, append, entry, log_of
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -14,6 +12,8 @@ from failover.ids import LogIndex, Term
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, Heartbeat
 from failover.raft.progress import RETRANSMIT_MAX_S
+from tests.unit.raft.support.cluster import Cluster, cluster_of
+from tests.unit.raft.support.harness import FAR, A, B, Bench, C, D, E, append, entry, log_of
 
 
 def test_a_command_is_appended_and_sent_to_each_follower_before_anything_else():

@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from cluster import cluster_of
-from harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, entry, log_of, vote
 
 from failover.errors import BadSettings
 from failover.ids import LogIndex, Term
@@ -14,6 +12,8 @@ from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, Heartbeat, HeartbeatResponse, VoteResponse
 from failover.raft.status import Role
 from failover.raft.timing import Timing
+from tests.unit.raft.support.cluster import cluster_of
+from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, D, E, append, beat, entry, log_of, vote
 
 FIVE = Membership(frozenset((A, B, C, D, E)))
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from cluster import Cluster, cluster_of
-from harness import FAR, THREE, A, B, Bench, C, D, E, append, beat, entry, log_of, pre_vote, vote
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.membership import Membership
@@ -17,6 +15,23 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.status import Role
+from tests.unit.raft.support.cluster import Cluster, cluster_of
+from tests.unit.raft.support.harness import (
+    FAR,
+    THREE,
+    A,
+    B,
+    Bench,
+    C,
+    D,
+    E,
+    append,
+    beat,
+    entry,
+    log_of,
+    pre_vote,
+    vote,
+)
 
 F = MemberId(b"f")
 OLD, NEW = frozenset((A, B, C)), frozenset((A, D, E))

@@ -5,12 +5,27 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from cluster import Cluster, cluster_of
-from harness import FAR, THREE, TIMING, A, B, Bench, C, D, append, beat, entry, log_of, meta, pre_vote
 
 from failover.ids import LogIndex, Term
 from failover.raft.membership import Membership
 from failover.raft.messages import HeartbeatResponse, InstallSnapshot, PreVoteResponse
+from tests.unit.raft.support.cluster import Cluster, cluster_of
+from tests.unit.raft.support.harness import (
+    FAR,
+    THREE,
+    TIMING,
+    A,
+    B,
+    Bench,
+    C,
+    D,
+    append,
+    beat,
+    entry,
+    log_of,
+    meta,
+    pre_vote,
+)
 
 SMALL = replace(TIMING, snapshot_entries=10, kept_entries=0)
 

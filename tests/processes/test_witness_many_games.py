@@ -1,0 +1,59 @@
+"""One witness process serves twenty games, and resumes them after being killed."""
+
+from __future__ import annotations
+
+import trio
+
+import failover
+from failover.net.tickets import Ticket
+from tests.processes.programs.worker import Ledger
+from tests.processes.support.witness_process import WitnessProcess
+from tests.support.instrumentation import RELAXED
+from tests.support.waiting import DEADLINE_S
+
+GAMES = 20
+
+
+async def test_one_witness_process_serves_twenty_games_and_isolates_their_failures(nursery, tmp_path):
+    async def found(task_status) -> None:
+        async with failover.open_member(
+            Ledger(), create=True, bind="127.0.0.1", name="ada", settings=RELAXED
+        ) as member:
+            while not member.is_host:  # noqa: ASYNC110  # polling is enough here
+                await trio.sleep(0.01)
+            task_status.started(member)
+            await trio.sleep_forever()
+
+    async def all_are_witnessed(games: list[failover.Member]) -> None:
+        with trio.fail_after(DEADLINE_S):
+            while not all(map(is_witnessed, games)):  # noqa: ASYNC110  # no event reports this
+                await trio.sleep(0.05)
+
+    games = [await nursery.start(found) for _ in range(GAMES)]
+    tickets = [await game.invite() for game in games]
+    with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path, tickets=tuple(tickets))) as witness:
+        await all_are_witnessed(games)
+        await trio.to_thread.run_sync(witness.kill)
+    assert len(list(tmp_path.glob("*.db"))) == GAMES
+    leaving, damaged, *others = games
+    (tmp_path / f"{await name_of(damaged)}.db").write_bytes(b"no storage" * 1000)
+    with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path)) as witness:
+        await all_are_witnessed([leaving, *others])
+        (member,) = (info.member for info in leaving.status().members if info.kind == "witness")
+        await leaving.remove(member)
+        await trio.to_thread.run_sync(witness.wait_for, "this witness was removed from the game")
+        await all_are_witnessed(others)
+        with trio.fail_after(DEADLINE_S):
+            while is_witnessed(damaged):  # noqa: ASYNC110  # the connection has yet to time out
+                await trio.sleep(0.05)
+        assert sum("move it elsewhere" in line for line in witness.lines) == 1
+        assert await trio.to_thread.run_sync(witness.terminate) == 0
+
+
+def is_witnessed(game: failover.Member) -> bool:
+    return any(info.kind == "witness" and info.is_connected for info in game.status().members)
+
+
+async def name_of(game: failover.Member) -> str:
+    """Return the cluster id, which names the game's storage file in the witness's folder."""
+    return Ticket.parse(await game.invite()).cluster.hex()

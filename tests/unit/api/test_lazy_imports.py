@@ -1,0 +1,92 @@
+"""Opening a member loads and compiles only what it needs. Each test runs in a fresh interpreter."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from tests.support.waiting import DEADLINE_S
+
+LAZY_MODULES = {
+    "failover.member_thread",
+    "failover.net.diagnostics",
+    "failover.net.lan.short_code_server",
+    "failover.net.lan.short_code_list",
+    "failover.net.lan.short_code_client",
+    "failover.net.link_profiles",
+    "failover.net.relay.server",
+    "failover.net.port_mapping",
+    "failover.node.bootstrap.group",
+    "failover.node.group_members",
+    "failover.witness",
+    "h11",
+    "json",
+    "spake2",
+    "sqlite3",
+    "statistics",
+    "tomli_w",
+    "tomllib",
+    "zeroconf",
+}
+OPEN_MEMBER = """
+import sys, trio
+preloaded = set(sys.modules)
+import failover
+from tests.benchmarks.machine import Store
+
+async def main():
+    async with failover.open_member(Store(), found=True, bind="127.0.0.1") as member:
+{body}
+
+trio.run(main)
+"""
+
+
+def run(script: str) -> str:
+    root = Path(__file__).parents[3]
+    command = [sys.executable, "-c", script]
+    child = subprocess.run(command, cwd=root, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
+    assert child.returncode == 0, child.stderr
+    return child.stdout
+
+
+def run_in_member(body: str) -> str:
+    return run(OPEN_MEMBER.format(body=textwrap.indent(textwrap.dedent(body), " " * 8)))
+
+
+def test_an_in_memory_member_does_not_load_optional_features():
+    loaded = set(run_in_member("await member.request(b'a=b'); print(*set(sys.modules) - preloaded)").split())
+    assert "failover.member" in loaded
+    assert loaded & LAZY_MODULES == set()
+
+
+def test_code_needed_for_a_failover_is_loaded_right_after_opening():
+    run_in_member("""
+        assert 'failover.node.status' not in sys.modules
+
+        from failover.encoding.compiler import encoder_of
+        from failover.messages import WIRE
+        from failover.state.log_records import ACTIONS, REQUESTED_ACTIONS, RECORDS
+
+        kinds = {kind for codec in (WIRE, RECORDS, ACTIONS, REQUESTED_ACTIONS) for kind in codec.kinds.items()}
+        assert encoder_of.cache_info().currsize < len(kinds)
+        while encoder_of.cache_info().currsize < len(kinds):
+            await trio.sleep(0.01)
+        assert 'failover.node.status' in sys.modules
+    """)
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "assert set(failover.__all__) <= set(dir(failover))",
+        "from failover import *; assert set(failover.__all__) <= set(globals())",
+        "assert not hasattr(failover, 'no_such_name')",
+    ],
+)
+def test_lazy_public_names_behave_like_the_others(script):
+    run(f"import failover; {script}")

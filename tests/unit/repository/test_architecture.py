@@ -1,0 +1,322 @@
+"""Architecture rules: which packages must be pure, which may use only the public API, and how long a file may be.
+
+`test_packages.py` checks the layering of the packages. The rules inspect source code, so they also cover code that
+no test runs. The last tests inject violations to verify that the rules detect them.
+"""
+
+from __future__ import annotations
+
+import ast
+import inspect
+from collections.abc import Iterator
+from pathlib import Path, PurePosixPath
+
+import pytest
+
+import failover
+import failover.machines
+import failover.rooms
+import failover.testing
+
+ROOT = Path(__file__).parents[3]
+SOURCES = sorted(
+    path.relative_to(ROOT).as_posix() for top in ("failover", "demo_game") for path in (ROOT / top).rglob("*.py")
+)
+LINES_MAX = 900
+"""A backstop only. Split a file when it gains a second job, not when it reaches a line count."""
+
+# The standard modules that the Raft core may import. Modules that access clocks, disks, sockets, the environment
+# or random numbers are excluded, so think twice before adding one.
+PURE_LIBRARY = {
+    "__future__", "abc", "bisect", "collections", "contextlib", "dataclasses", "enum", "functools", "heapq",
+    "hashlib", "itertools", "math", "operator", "struct", "types", "typing",
+}  # fmt: skip
+IMPURE_BUILTINS = {"open", "print", "input", "hash", "id", "exec", "eval", "__import__"}
+WORDS_OF_THE_CORE = {"failover.raft.messages", "failover.raft.effects", "failover.raft.membership"}
+# `net` carries messages without interpreting them, and `storage` only persists the values that the core emits.
+BELOW = ("failover.ids", "failover.errors", "failover.inherited_files", "failover.encoding")
+MAY_IMPORT = {
+    "net": (*BELOW, "failover.net"),
+    "storage": (*BELOW, "failover.storage", *WORDS_OF_THE_CORE),
+}
+MAY_IMPORT_BESIDE_PUBLIC = {
+    "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
+    "http": ("failover.http", "failover.machines", "failover.node.runtime.trio_tools"),
+    "rooms": ("failover.rooms", "failover.machines.coding", "failover.node.runtime.trio_tools"),
+    "sidecar": (
+        "failover.sidecar",
+        "failover.machines",
+        "failover.http",
+        "failover.node.runtime.portability",
+        "failover.node.runtime.trio_tools",
+    ),
+    "service": (
+        "failover.service",
+        "failover.machines",
+        "failover.http",
+        "failover.node.runtime.portability",
+        "failover.node.runtime.trio_tools",
+    ),
+}
+# The HTTP server can serve any site, and must work without the `service` extra.
+ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
+# A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
+# them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
+# sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
+# file system of a storage file are properties of the real file, and are salted so that they do not identify the
+# computer. The command supervisor and the watchdog are separate processes that run without the rest of the
+# library. Saved rooms get random file names, and expire by their files' modification times.
+CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
+KNOW_THE_WORLD = {
+    f"failover/{name}.py"
+    for name in (
+        "node/runtime/surroundings",
+        "node/runtime/disk_writer",
+        "node/runtime/fitness",
+        "node/hosting/watchdog",
+        "node/hosting/watchdog_command",
+        "storage/sqlite_file",
+        "storage/file_location",
+        "storage/scanned_files",
+        "rooms/saved",
+        "service/command_supervisor",
+        "net/sockets",
+        "net/interfaces",
+    )
+}
+
+
+def imported(tree: ast.AST) -> Iterator[str]:
+    """Yield each imported name with its module: `failover.raft.messages.Entry`, `os`."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            module = "." * node.level + (node.module or "")
+            yield from (f"{module}.{alias.name}" for alias in node.names)
+
+
+def within(name: str, *modules: str) -> bool:
+    return any(name == module or name.startswith(f"{module}.") for module in modules)
+
+
+def core_breaks(tree: ast.AST) -> Iterator[str]:
+    for name in imported(tree):
+        if not within(name, "failover.ids", "failover.errors", "failover.raft", *PURE_LIBRARY):
+            yield f"the core imports {name}"
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in IMPURE_BUILTINS:
+            yield f"the core calls {node.func.id}()"
+
+
+def package_breaks(tree: ast.AST, package: str) -> Iterator[str]:
+    for name in imported(tree):
+        if within(name, "failover", "demo_game") and not within(name, *MAY_IMPORT[package]):
+            yield f"{package} imports {name}"
+
+
+def surroundings_breaks(tree: ast.AST) -> Iterator[str]:
+    """Yield each direct use of a clock or of randomness; these must come from `Surroundings`."""
+    for name in imported(tree):
+        if within(name, *CHANCE_AND_TIME):
+            yield f"{name} must be accessed through `Surroundings`"
+    for node in ast.walk(tree):
+        match node:
+            case ast.Attribute(value=ast.Name(id="os"), attr="urandom"):
+                yield "os.urandom must be accessed through `Surroundings`"
+
+
+def guest_breaks(tree: ast.AST, package: str) -> Iterator[str]:
+    """Yield each private import in a package that, like a game, must build on the public API."""
+    allowed = (*MAY_IMPORT_BESIDE_PUBLIC[package], *(f"failover.{name}" for name in failover.__all__))
+    for name in imported(tree):
+        if within(name, "failover") and name != "failover" and not within(name, *allowed):
+            yield f"{package} imports {name}, which is not public"
+
+
+def http_server_breaks(tree: ast.AST) -> Iterator[str]:
+    for name in imported(tree):
+        if within(name, *ONLY_FOR_THE_MEMBER_API):
+            yield f"the HTTP server imports {name}"
+
+
+def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
+    for name in imported(tree):
+        if name.startswith("failover.") and (name.count(".") > 1 or name.split(".")[1] not in failover.__all__):
+            yield f"the game imports {name}, which is not public"
+        if path.startswith("demo_game/rules/") and within(name, "failover", "pyglet", "trio"):
+            yield f"a pure part of the game imports {name}"
+    for node in ast.walk(tree):  # attribute access such as `failover.net.peers`
+        match node:
+            case ast.Attribute(value=ast.Name(id="failover"), attr=name) if name not in failover.__all__:
+                yield f"the game uses failover.{name}, which is not public"
+
+
+def breaks(path: str, source: str) -> list[str]:
+    """Return every rule that the file at `path` would break with this source."""
+    tree, parts = ast.parse(source), PurePosixPath(path).parts
+    found = [f"relative import of {name}" for name in imported(tree) if name.startswith(".")]
+    if ast.get_docstring(tree) is None:
+        found.append("missing module docstring")
+    if source.count("\n") > LINES_MAX:
+        found.append(f"more than {LINES_MAX} lines; check whether the file has more than one job")
+    is_window = parts[0] == "demo_game" and parts[1].startswith("window")
+    found += [f"{name} outside the window" for name in imported(tree) if within(name, "pyglet") and not is_window]
+    if parts[:2] == ("failover", "raft"):
+        found += core_breaks(tree)
+    elif parts[0] == "failover" and parts[1] in MAY_IMPORT:
+        found += package_breaks(tree, parts[1])
+    elif parts[0] == "failover":
+        found += [f"the library imports {name}" for name in imported(tree) if within(name, "demo_game")]
+        if parts[1] in MAY_IMPORT_BESIDE_PUBLIC:
+            found += guest_breaks(tree, parts[1])
+        if parts[1] == "http" and parts[2] != "member_api":
+            found += http_server_breaks(tree)
+    else:
+        found += game_breaks(tree, path)
+    if parts[0] == "failover" and path not in KNOW_THE_WORLD and parts[1] not in ("testing", "cli", "raft"):
+        found += surroundings_breaks(tree)
+    return found
+
+
+@pytest.mark.parametrize("path", SOURCES)
+def test_each_file_follows_the_architecture_rules(path):
+    assert breaks(path, (ROOT / path).read_text(encoding="utf-8")) == []
+
+
+def test_all_public_names_are_listed_in_order():
+    tree = ast.parse((ROOT / "failover" / "__init__.py").read_text(encoding="utf-8"))
+    names = {
+        alias.asname or alias.name
+        for node in tree.body
+        if isinstance(node, ast.ImportFrom) and node.module != "__future__"
+        for alias in node.names
+    }
+    listed = [name for name in failover.__all__ if not name.startswith("__")]
+    assert listed == sorted(listed)
+    assert set(listed) >= {name for name in names if not name.startswith("_")}
+    assert len(set(failover.__all__)) == len(failover.__all__)
+    assert all(hasattr(failover, name) for name in failover.__all__)
+
+
+def undocumented(name: str, thing: object) -> Iterator[str]:
+    """Yield the names of `thing` and its public members that lack a docstring. Generated docstrings do not
+    count.
+    """
+    if not (inspect.isclass(thing) or inspect.isroutine(thing)):
+        return
+    text = thing.__doc__ or ""
+    if not text.strip() or text.startswith(f"{thing.__name__}("):
+        yield name
+    if inspect.isclass(thing):
+        for attribute, value in vars(thing).items():
+            if not attribute.startswith("_") and isinstance(value, property | classmethod | staticmethod):
+                function = value.fget if isinstance(value, property) else value.__func__
+                if not function.__doc__:
+                    yield f"{name}.{attribute}"
+            elif not attribute.startswith("_") and inspect.isfunction(value) and not value.__doc__:
+                yield f"{name}.{attribute}"
+
+
+def test_every_public_name_is_documented():
+    doors = (failover, failover.machines, failover.rooms, failover.testing)
+    missing = [text for door in doors for name in door.__all__ for text in undocumented(name, getattr(door, name))]
+    assert missing == []
+
+
+@pytest.mark.parametrize(
+    ("path", "line"),
+    [
+        ("failover/raft/core.py", "import time"),
+        ("failover/raft/core.py", "from random import Random"),
+        ("failover/raft/core.py", "import os.path"),
+        ("failover/raft/core.py", "from failover.net import channel"),
+        ("failover/raft/core.py", "from failover import storage"),
+        ("failover/raft/core.py", "import trio"),
+        ("failover/raft/core.py", "def f():\n    import secrets"),
+        ("failover/raft/core.py", "from . import log"),
+        ("failover/raft/core.py", "open('x')"),
+        ("failover/net/peers.py", "from failover.raft.messages import Entry"),
+        ("failover/net/peer.py", "from failover.raft.core import Core"),
+        ("failover/net/peer.py", "from failover.storage.contract import Storage"),
+        ("failover/net/peer.py", "import failover.storage"),
+        ("failover/storage/sqlite.py", "from failover.net.peers import Peers"),
+        ("failover/storage/sqlite.py", "import failover"),
+        ("failover/member.py", "from demo_game import rules"),
+        ("failover/node/dispatcher.py", "import time"),
+        ("failover/net/peer.py", "from random import Random"),
+        ("failover/node/bootstrap/startup.py", "import os\nkey = os.urandom(32)"),
+        ("failover/monitor/page.py", "import pyglet"),
+        ("failover/machines/queue.py", "from failover.state.replica import Replica"),
+        ("failover/machines/queue.py", "import failover.net.peers"),
+        ("failover/service/gate.py", "from failover.node.status import Status"),
+        ("failover/service/gate.py", "from failover.sidecar.machine import SidecarMachine"),
+        ("failover/sidecar/game.py", "from failover.service.command_runner import CommandRunner"),
+        ("failover/sidecar/game.py", "from failover.service import ServiceMachine"),
+        ("failover/http/member_api/app_state.py", "from failover.service.coordinator import Coordinator"),
+        ("failover/http/connection.py", "from failover.http.member_api.routes import ROUTES"),
+        ("failover/http/server.py", "from failover.machines import Dictionary"),
+        ("failover/http/__init__.py", "import prometheus_client"),
+        ("demo_game/rules/rules.py", "import failover"),
+        ("demo_game/rules/bots.py", "import trio"),
+        ("demo_game/rules/land.py", "from pyglet import shapes"),
+        ("demo_game/play/session.py", "from failover.net import peer"),
+        ("demo_game/play/session.py", "import failover.node"),
+        ("demo_game/play/session.py", "import failover\nfailover.node.Node"),
+        ("demo_game/table/table.py", "import pyglet.window"),
+        ("demo_game/table/table.py", "\n" * LINES_MAX + "x = 1"),
+    ],
+)
+def test_an_injected_violation_is_detected(path, line):
+    assert breaks(path, f'"""A file."""\n{line}\n') != []
+
+
+@pytest.mark.parametrize(
+    ("path", "line"),
+    [
+        ("failover/raft/core.py", "from collections.abc import Iterable\nfrom failover.raft import log"),
+        ("failover/net/peers.py", "from failover.encoding.codec import Codec\nimport cbor2, os"),
+        ("failover/storage/sqlite.py", "import sqlite3\nfrom failover.raft.effects import Write"),
+        ("failover/node/node.py", "from failover.raft.core import Core\nfrom failover.net.peer import Peer"),
+        ("failover/testing/world.py", "import failover.net.peer, failover.storage.memory"),
+        ("failover/member.py", "from failover.raft.effects import StopReason\nimport failover.net.peer"),
+        (
+            "failover/machines/queue.py",
+            "import failover\nfrom failover import Member\nimport failover.machines.tree",
+        ),
+        ("demo_game/window/screens/board.py", "import pyglet"),
+        ("demo_game/play/session.py", "import failover\nimport trio"),
+    ],
+)
+def test_allowed_imports_pass(path, line):
+    assert breaks(path, f'"""A file."""\n{line}\n') == []
+
+
+def test_a_missing_module_docstring_is_detected():
+    assert breaks("failover/member.py", "x = 1\n") != []
+
+
+def test_a_public_name_without_a_docstring_is_detected():
+    class Bare:
+        pass
+
+    class Half:
+        """A class."""
+
+        def method(self):
+            pass
+
+        @property
+        def value(self):
+            return 1
+
+    assert list(undocumented("Bare", Bare)) == ["Bare"]
+    assert list(undocumented("Half", Half)) == ["Half.method", "Half.value"]
+    assert list(undocumented("sorted", sorted)) == []
+
+
+def test_ci_runs_the_test_command_from_the_readme_with_the_all_option():
+    readme = (ROOT / "README.md").read_text(encoding="utf-8").splitlines()
+    commands = [line for line in readme if line.startswith("python3 tests/check_python.py && python3 -m venv")]
+    assert len(commands) == 2
+    assert (ROOT / ".ci" / "run").read_text(encoding="utf-8").splitlines()[-1] == f"{commands[1]} --all"

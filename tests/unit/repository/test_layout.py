@@ -1,0 +1,38 @@
+"""The tests are laid out as CONTRIBUTING.md describes, so that a reader can find them."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[3]
+TESTS, LIBRARY = ROOT / "tests", ROOT / "failover"
+SUITES = ("unit", "processes", "lab", "torture", "browser", "support")
+SPECIAL_FILES = {"conftest.py", "__init__.py", "__main__.py"}
+FILES = [path.relative_to(TESTS) for suite in SUITES for path in sorted((TESTS / suite).rglob("*.py"))]
+
+
+def is_test(path: Path) -> bool:
+    return path.name.startswith("test_")
+
+
+def is_in_a_helper_folder(path: Path) -> bool:
+    return not {"support", "programs"}.isdisjoint(path.parts)
+
+
+def test_the_unit_tests_mirror_the_packages():
+    packages = {path.parent.name for path in LIBRARY.glob("*/__init__.py")}
+    folders = {path.parts[1] for path in FILES if path.parts[0] == "unit" and is_test(path)}
+    assert folders == packages | {"api", "demo_game", "repository"}
+
+
+def test_helpers_and_programs_are_apart_from_tests():
+    files = [path for path in FILES if path.name not in SPECIAL_FILES and "demo_game" not in path.parts]
+    assert [path for path in files if is_test(path) == is_in_a_helper_folder(path)] == []
+
+
+def test_the_modules_directly_in_tests_are_documented_commands():
+    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *TESTS.glob("guide/*.md")]
+    text = "".join(page.read_text(encoding="utf-8") for page in pages)
+    commands = set(re.findall(r"python3? (?:-m )?tests[./](\w+)", text))
+    assert {path.stem for path in TESTS.glob("*.py") if path.name not in SPECIAL_FILES} <= commands

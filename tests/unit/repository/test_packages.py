@@ -1,0 +1,160 @@
+"""Packages are layered: each may import only from lower layers. Type-only imports count, too."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+# The modules and subpackages of each package, lowest layer first. None may import a name to its right.
+ORDERS = {
+    "failover": "ids errors inherited_files events encoding raft storage net state settings messages node"
+    " member member_thread witness __init__ machines http rooms testing service sidecar cli",
+    "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
+    " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
+    " peer peers",
+    "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
+    "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
+    " member_api",
+    "failover.rooms": "game bulk conversion schema state context machine host events reply link room"
+    " saved invitation session opening local __init__",
+    "failover.testing": "checkers linearizability determinism checked simulation __init__",
+    "demo_game": "portability rules table replay play terminal showcase window cli __main__",
+    "demo_game.window": "macos_quit drawing member screens showcase *",
+}
+ROOT_MODULES_MAX, ROOT_PACKAGES_MAX = 10, 13
+
+
+def modules() -> dict[str, Path]:
+    """Map the dotted name of every module in the library and the game to its file; a package maps to
+    `__init__.py`.
+    """
+    found = {}
+    for top in ("failover", "demo_game"):
+        for path in (ROOT / top).rglob("*.py"):
+            name = path.relative_to(ROOT).with_suffix("").as_posix().replace("/", ".")
+            found[name.removesuffix(".__init__")] = path
+    return found
+
+
+MODULES = modules()
+
+
+def imports(name: str, source: str) -> Iterator[str]:
+    """Yield the project modules that `source` imports, including function-level and type-only imports."""
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names if alias.name in MODULES)
+        elif isinstance(node, ast.ImportFrom) and node.module in MODULES:
+            for alias in node.names:
+                full = f"{node.module}.{alias.name}"
+                yield full if full in MODULES else node.module
+
+
+def place(module: str, package: str) -> int | None:
+    """Return a module's layer within `package`, or None if it is not in that package's order."""
+    if module != package and not module.startswith(f"{package}."):
+        return None
+    order = ORDERS[package].split()
+    part = module.removeprefix(package).removeprefix(".").split(".")[0] or "__init__"
+    return order.index(part if part in order else "*") if part in order or "*" in order else None
+
+
+def upward(name: str, source: str) -> list[str]:
+    """Return the module's imports from higher layers."""
+    found = []
+    for package in ORDERS:
+        own = place(name, package)
+        for other in imports(name, source) if own is not None else ():
+            its = place(other, package)
+            if its is not None and its > own:
+                found.append(f"{name} imports {other}")
+    return found
+
+
+@pytest.mark.parametrize("name", sorted(MODULES))
+def test_no_module_imports_from_a_higher_layer(name):
+    assert upward(name, MODULES[name].read_text(encoding="utf-8")) == []
+
+
+@pytest.mark.parametrize("package", ORDERS)
+def test_every_module_is_assigned_to_a_layer(package):
+    folder = MODULES[package].parent
+    parts = {path.stem for path in folder.iterdir() if path.suffix == ".py" or (path / "__init__.py").exists()}
+    missing = {part for part in parts - {"__init__"} if place(f"{package}.{part}", package) is None}
+    assert missing == set()
+
+
+def circles(graph: dict[str, set[str]]) -> list[set[str]]:
+    """Return the sets of modules that import each other in a cycle (Tarjan 1972: strongly connected
+    components).
+    """
+    numbers: dict[str, int] = {}
+    lowest: dict[str, int] = {}
+    stack: list[str] = []
+    found = []
+
+    def visit(module: str) -> None:
+        numbers[module] = lowest[module] = len(numbers)
+        stack.append(module)
+        for other in sorted(graph[module]):
+            if other not in numbers:
+                visit(other)
+            if other in stack:
+                lowest[module] = min(lowest[module], lowest[other])
+        if lowest[module] == numbers[module]:
+            circle = set(stack[stack.index(module) :])
+            del stack[stack.index(module) :]
+            if len(circle) > 1:
+                found.append(circle)
+
+    for module in sorted(graph):
+        if module not in numbers:
+            visit(module)
+    return found
+
+
+def import_cycles(sources: dict[str, str]) -> list[set[str]]:
+    """Return the import cycles among `sources`, which maps module names to their source code."""
+    return circles({name: set(imports(name, source)) & sources.keys() for name, source in sources.items()})
+
+
+def test_there_is_no_import_cycle():
+    found = import_cycles({name: path.read_text(encoding="utf-8") for name, path in MODULES.items()})
+    assert found == []
+
+
+@pytest.mark.parametrize("prefix", ["", "if TYPE_CHECKING:\n    ", "def f():\n    "])
+def test_type_only_and_function_level_imports_count_toward_a_cycle(prefix):
+    sources = {
+        "failover.net.peer.peer": "from failover.net.peer import paths",
+        "failover.net.peer.paths": f"{prefix}from failover.net.peer.peer import Peer",
+    }
+    assert import_cycles(sources) == [set(sources)]
+
+
+def test_the_library_root_has_few_modules_and_packages():
+    paths = [path for path in (ROOT / "failover").iterdir() if path.name != "__pycache__"]
+    assert len([path for path in paths if path.suffix == ".py"]) <= ROOT_MODULES_MAX
+    assert len([path for path in paths if path.is_dir()]) <= ROOT_PACKAGES_MAX
+
+
+@pytest.mark.parametrize(
+    ("name", "source"),
+    [
+        ("failover.raft.core", "from failover.net.peers import Peers"),
+        ("failover.net.peers", "import failover.node.node"),
+        ("failover.net.crypto.channel", "def f():\n    from failover.net.peers import Peers"),
+        ("failover.node.bootstrap.join_client", "from failover.node import hosting"),
+        ("demo_game.rules.land", "from demo_game.table.table import Table"),
+    ],
+)
+def test_an_injected_upward_import_is_detected(name, source):
+    assert upward(name, source) != []
+
+
+def test_an_injected_cycle_is_detected():
+    assert circles({"a": {"b"}, "b": {"c"}, "c": {"b"}, "d": {"a"}}) == [{"b", "c"}]

@@ -1,0 +1,31 @@
+"""Every message that docs/how-to/troubleshoot-a-game.md quotes appears verbatim in the library."""
+
+from __future__ import annotations
+
+import ast
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[3]
+PAGE = ROOT / "docs" / "how-to" / "troubleshoot-a-game.md"
+VARIES = re.compile(r"%(?:\.\d)?[dfgs]|…|\b\d[\d.]*\b")
+
+
+def said_by_the_library() -> str:
+    """Return all string literals in the library, one per line, with placeholders and numbers replaced by "…"."""
+    trees = (ast.parse(path.read_text(encoding="utf-8")) for path in (ROOT / "failover").rglob("*.py"))
+    texts = (node.value for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant))
+    return "\n".join(VARIES.sub("…", text) for text in texts if isinstance(text, str))
+
+
+def quoted() -> list[str]:
+    """Return the messages that the page quotes: inline code with more than three lowercase words."""
+    text = re.sub(r"^```.*?^```", "", PAGE.read_text(encoding="utf-8"), flags=re.M | re.S)
+    return [each for each in re.findall(r"`([^`\n]+)`", text) if len(re.findall(r"[a-z]+ ", each)) > 3]
+
+
+def test_every_quoted_message_exists_in_the_library():
+    said, lines = said_by_the_library(), quoted()
+    assert len(lines) > 10
+    parts = {line: [each.strip() for each in VARIES.split(line)] for line in lines}
+    assert [line for line in lines if not all(part in said for part in parts[line])] == []
