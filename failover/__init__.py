@@ -100,6 +100,7 @@ from failover.node.hosting.server_runner import ServeHung, ServeReturned
 from failover.node.hosting.watchdog_command import freeze_support
 from failover.node.membership.presence import MemberPresence
 from failover.node.recovery.generations import Loss
+from failover.node.recovery.reopening import run_member
 from failover.node.requests.host_session import Request
 from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.surroundings import Surroundings
@@ -243,6 +244,7 @@ __all__ = [
     "open_member",
     "open_witness",
     "restore_backup",
+    "run_member",
     "start_member",
     "ticket_by_code",
 ]

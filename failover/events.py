@@ -342,7 +342,11 @@ class EventsDropped(_Event):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Stopped(_Event):
-    """The member has stopped. This is always the last event."""
+    """The member has stopped. This is always the member's last event.
+
+    If the error is `Superseded`, the member must be reopened. `run_member` does that, and so does `start_member`
+    if you pass it the state machine's class. The events of the reopened member then follow.
+    """
 
     error: BaseException | None = None
     """The exception that stopped the member; None if it was closed or left the cluster normally."""

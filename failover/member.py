@@ -20,7 +20,6 @@ from failover.ids import Epoch, Generation, MemberId, fingerprint
 from failover.messages import AskHandOver
 from failover.net.addresses import Address
 from failover.net.sockets import Transport
-from failover.net.tickets import Ticket
 from failover.node.bootstrap import argument_checks as given
 from failover.node.bootstrap.relay_choice import RelayOptions
 from failover.node.bootstrap.startup import (
@@ -34,9 +33,8 @@ from failover.node.bootstrap.startup import (
     read_ticket,
 )
 from failover.node.components import Components
-from failover.node.discovery import short_codes as codes
 from failover.node.discovery.shared_codes import Invitation
-from failover.node.discovery.short_codes import CODE_S, INVITE_GRACE_S
+from failover.node.discovery.short_codes import CODE_S
 from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import Serve
 from failover.node.membership.presence import MemberPresence
@@ -77,6 +75,7 @@ class Member(Generic[View]):
         """The primary local address on which this member listens."""
         self._node = node
         self._parts = parts = node.parts
+        self._lifecycle = parts.lifecycle
         self._settings = parts.context.settings
         self._reader = EventReader(parts.context.events)
 
@@ -210,7 +209,7 @@ class Member(Generic[View]):
             UsageError: `body` has an invalid size, or `to` is not a valid recipient.
             Closed: This member is closed.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         self._parts.unreliable.send_as_member(body, to)
 
     def poll_unreliable(self) -> list[Unreliable]:
@@ -233,14 +232,14 @@ class Member(Generic[View]):
 
     def check_open(self) -> None:
         """Raise `Closed` if this member is closed or has stopped."""
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
 
     async def read_barrier(self) -> None:
         """Wait until `state` includes every command that was committed before this call (a linearizable read).
 
         If there is no host, this waits until there is one. It is safe to cancel.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         await self._parts.reads.barrier()
 
     async def backup(self) -> Iterator[bytes]:
@@ -297,12 +296,30 @@ class Member(Generic[View]):
             PortInUse, Unreachable: The socket for short codes could not be opened; use a ticket instead.
             UsageError: `uses`, `valid_s` or `listed` is invalid.
         """
-        title = codes.check(uses, valid_s, listed)
-        await codes.preload(self._parts.context.surroundings)
-        async with self._parts.relay.reserve_slot() as secret:
-            ticket = await self._parts.invites.open(uses, valid_s + INVITE_GRACE_S, secret)
-            self._parts.lifecycle.check_open()
-            return self._parts.short_codes.open(Ticket.parse(ticket), uses, valid_s, title)
+        return await self._parts.invitations.open_code(uses, valid_s, listed)
+
+    def keep_invitation(self, is_open: bool = True, *, listed: str = "", is_hidden: bool = False) -> None:
+        """Keep a short code and a ticket available in `invitation`, or close them. Never blocks.
+
+        Call this on every member, and again whenever an argument changes. Calling it in every frame is harmless.
+        The member that is the host then opens a code whenever the cluster has none: at first, and after a code has
+        expired, been used up, or been revoked by a removal. Each code admits 64 members and lasts a day.
+
+        If the host cannot open a code, its own `invitation` has only a ticket, and states the `problem`.
+
+        Args:
+            is_open: Pass False, for example when the match starts, to close the codes that were open until now,
+                together with their tickets. Tickets from `invite`, and codes that you open later, keep working.
+            listed: The title under which the game appears in `failover.listed_games`, as for `short_code`.
+                **Anyone on the LAN can join a listed game.** A code that was opened without a title stays secret.
+            is_hidden: Hide the listing, for example while the game is full. The code stays valid.
+
+        Raises:
+            UsageError: `listed` is invalid.
+            Closed: This member is closed.
+        """
+        self._lifecycle.check_open()
+        self._parts.invitations.keep(is_open, listed, is_hidden)
 
     @property
     def invitation(self) -> Invitation | None:
@@ -311,7 +328,7 @@ class Member(Generic[View]):
         Every member has this, whichever member opened the code. A member learns of a change within about half a
         second, also after it has just joined. Reading the property is cheap, and safe from any thread.
         """
-        return self._parts.short_codes.invitation
+        return self._parts.invitations.invitation
 
     def relist(self, title: str | None) -> None:
         """Change the title under which the game is listed on the LAN, for example to "Ada · 2 of 4 seats".
@@ -329,7 +346,7 @@ class Member(Generic[View]):
                 Passing None never raises this error.
             Closed: This member is closed.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         self._parts.short_codes.relist(title)
 
     def close_short_code(self) -> None:
@@ -352,7 +369,7 @@ class Member(Generic[View]):
             OutcomeUnknown: No host responded in time; try again.
             UsageError: `invite_id` is not an `Invite.id`.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         given.check_invite_id(invite_id)
         await self._parts.requests.act(CloseInvite(invite_id))
 
@@ -408,7 +425,7 @@ class Member(Generic[View]):
         Raises:
             NotHost: There is no host, or no other member can take over. The call had no effect.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         loop, leader = self._parts.loop, self._parts.engine.view.leader
         if leader is None:
             raise NotHost("cannot hand over: there is currently no host")
@@ -451,12 +468,12 @@ class Member(Generic[View]):
             Refused: There is a host, or a quorum might still be reachable. The call had no effect.
             LossNotAccepted: Committed commands would be lost, and `accept_loss` is false. The call had no effect.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         loss = self._parts.generations.begin(accept_loss=accept_loss)
         with trio.move_on_after(self._settings.request_timeout_s):
             while not self.is_host:
-                await self._parts.lifecycle.changed.park()
-                self._parts.lifecycle.check_open()
+                await self._lifecycle.changed.park()
+                self._lifecycle.check_open()
         return loss
 
     def rejoin(self, generation: Generation) -> None:
@@ -465,9 +482,9 @@ class Member(Generic[View]):
         A branch is called a generation, and is created by `continue_alone`. The argument `generation` is the id of
         the branch to join. Take the id from a `GenerationMet` event. The call cannot be undone.
 
-        The member stops with the error `Superseded`. When you reopen its storage file, the member joins the other
-        branch and keeps its member id. Moves that exist only in the abandoned branch are saved to a new file
-        next to the storage file. The `Rejoined` event gives the new file's path.
+        The member stops with the error `Superseded`. When it is reopened, as `run_member` does, the member joins
+        the other branch and keeps its member id. Moves that exist only in the abandoned branch are saved to a new
+        file next to the storage file. The `Rejoined` event gives the new file's path.
 
         Raises:
             UsageError: This member has not seen any member of the requested branch.
@@ -475,7 +492,7 @@ class Member(Generic[View]):
                 version 0.2 or older, which cannot take it back. Join with a new storage file and a ticket instead.
             Closed: This member is closed.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         self._parts.meetings.rejoin(generation)
 
     async def remove(self, member: MemberId) -> None:
@@ -490,7 +507,7 @@ class Member(Generic[View]):
             OutcomeUnknown: No host responded in time. The removal may still take effect.
             UsageError: `member` is not a member id.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         given.check_member_id(member)
         await self._parts.requests.act(RemoveMember(member))
 
@@ -505,7 +522,7 @@ class Member(Generic[View]):
             Refused: This member is the only voter; close it instead.
             OutcomeUnknown: No host responded in time. The departure may still take effect.
         """
-        self._parts.lifecycle.check_open()
+        self._lifecycle.check_open()
         await self._node.leave()
 
 

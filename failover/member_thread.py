@@ -16,19 +16,17 @@ from __future__ import annotations
 
 import logging
 import os
-import sys
 import threading
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
-from concurrent.futures import Future, wait
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Generic, Literal, TypeVar, cast
 
 import trio
 
-from failover.errors import Closed, OutcomeUnknown
-from failover.events import Event
+from failover.errors import Closed, OutcomeUnknown, Superseded, UsageError
+from failover.events import Event, Stopped
 from failover.ids import Epoch, Generation, MemberId
 from failover.member import Member, open_member
 from failover.net.sockets import Transport
@@ -38,16 +36,19 @@ from failover.node.discovery.short_codes import CODE_S
 from failover.node.hosting.host import Host
 from failover.node.membership.presence import MemberPresence
 from failover.node.recovery.generations import Loss
+from failover.node.recovery.reopening import run_member
 from failover.node.requests.unreliable import Unreliable, check_unreliable
 from failover.node.runtime.call_result import CallResult, is_in_asyncio
+from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.fitness import Fitness
-from failover.node.runtime.process_timing import switch_threads_quickly
+from failover.node.runtime.loop_thread import LoopThread
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.status import Status
 from failover.settings import Settings
 from failover.state.cluster_info import Invite
 from failover.state.state_machine import StateMachine, View
 from failover.storage.contract import Storage
+from failover.storage.memory import MemoryStorage
 
 log = logging.getLogger("failover")
 
@@ -64,8 +65,6 @@ CLOSE_TIMEOUT_S = 10.0
 
 After logging, `close` keeps waiting, unless it was called from an asyncio event loop.
 """
-CTRL_C_POLL_S = 0.1
-"""On Windows, the interval in seconds between checks for Ctrl+C while waiting for a member to open."""
 
 
 class MemberThread(Generic[View]):
@@ -76,75 +75,74 @@ class MemberThread(Generic[View]):
     If the member is closed during the call, the future raises `OutcomeUnknown`. If the member was already closed,
     the future raises `Closed`, and the call had no effect.
 
-    Normally, `start_member` creates and opens a `MemberThread` for you. If the player must be able to cancel a
-    slow join, take these steps instead:
+    Normally, `start_member` creates and opens a `MemberThread` for you. To keep drawing during a slow join, and to
+    let the player cancel it, take these steps instead:
 
     1. Call the constructor. Pass the keyword arguments for `open_member` in the `options` dictionary.
-    2. Call `start`, which blocks until the member is open.
-    3. To cancel, call `close` from another thread. `start` then raises `Closed`.
+    2. Call `start(wait=False)`, and use the member once the returned future has succeeded.
+    3. To cancel, call `close`. The future then raises `Closed`.
     """
 
-    def __init__(self, machine: StateMachine[View], options: dict[str, Any]) -> None:
-        self._machine = machine
-        self._options = options
-        self._opened: Future[Member[View]] = Future()
-        self._token: trio.lowlevel.TrioToken | None = None
-        self._has_begun = threading.Event()
-        """Set once the member's thread has stored its trio token in `_token`.
-
-        The event is also set if the thread fails earlier, so that `close` does not wait forever.
-        """
-        self._is_closed = False
-        self._scope = trio.CancelScope()
+    def __init__(
+        self, machine: StateMachine[View] | Callable[[], StateMachine[View]], options: dict[str, Any]
+    ) -> None:
+        self._machine, self._options = machine, options
+        self._rejoins = callable(machine) and (isinstance(machine, type) or not hasattr(machine, "apply"))
+        self._thread: LoopThread[None] = LoopThread("member", self._main)
+        self._latest: Member[View] | None = None
+        self._unread: deque[Callable[[], list[Event]]] = deque()
+        """The sources of events, oldest first. Only the last one can still receive new events."""
+        self._polling = threading.Lock()
         self._nursery: trio.Nursery | None = None
+        """The nursery for calls, or None while the member is being reopened."""
+        self._deferred: list[Callable[[], None]] | None = []
+        """The calls that wait for the member to be reopened, or None once it is closed for good."""
         self._to_send: deque[tuple[bytes, MemberId | Literal["host", "all"]]] = deque(maxlen=SEND_QUEUE_MAX)
-        self._thread = threading.Thread(target=self._run, name="failover member", daemon=True)
 
     # --- lifecycle ---
 
-    def start(self) -> None:
-        """Start the thread and block until the member is open. Raises the same exceptions as `open_member`."""
-        switch_threads_quickly()
-        self._thread.start()
+    def start(self, *, wait: bool = True) -> CallResult[None]:
+        """Start the thread and block until the member is open. Raises the same exceptions as `open_member`.
+
+        With `wait=False`, the call does not block, and the returned future reports the outcome.
+        """
         try:
-            _result_or_ctrl_c(self._opened)
+            self._thread.start()
+            if wait:
+                self._thread.wait_until_open()
         # Close the member on any error, including Ctrl+C. If `start_member` raises, its caller never receives this
         # object and so cannot close it.
         except BaseException:
             self.close()
             raise
+        return self._thread.opened
 
-    def close(self) -> None:
+    def close(self, *, wait: bool = True) -> CallResult[None]:
         """Stop the member and wait for its thread to exit. Calling this method again is harmless.
 
         If this member is the host, it first hands over the host role. The call blocks for up to two seconds, plus
-        the time that the server function takes to exit.
+        the time that the server function takes to exit. With `wait=False`, the call does not block, and the
+        returned future completes when the member has closed.
 
-        In an asyncio program, use `async with` or `await asyncio.to_thread(member.close)`. Calling `close`
-        directly blocks the event loop. If the server function is waiting for that loop, the two threads deadlock.
-        To break such a deadlock, `close` gives up after ten seconds when it is called from an event loop.
+        In an asyncio program, use `async with` or `await member.close(wait=False)`. A blocking call stalls the
+        event loop. If the server function is waiting for that loop, the two threads deadlock. To break such a
+        deadlock, `close` gives up after ten seconds when it is called from an event loop.
         """
-        self._is_closed = True
-        if self._thread.ident is None:
-            return  # the thread has not started; if it starts later, it sees `_is_closed` and exits
-        self._has_begun.wait()
-        if self._token is not None:
-            with suppress(trio.RunFinishedError):
-                self._token.run_sync_soon(self._scope.cancel)
-        self._thread.join(CLOSE_TIMEOUT_S)
-        if not self._thread.is_alive():
-            return
-        if is_in_asyncio():
-            log.error(
-                "the server function has not exited after %g s; possible deadlock: close() is blocking an "
-                "asyncio loop that the function might need",
-                CLOSE_TIMEOUT_S,
-            )
-            return
-        log.warning(
-            "the server function has not exited after %g s; close() is still waiting for it", CLOSE_TIMEOUT_S
-        )
-        self._thread.join()
+        self._thread.cancel()
+        if wait and not self._thread.join(CLOSE_TIMEOUT_S):
+            if is_in_asyncio():
+                log.error(
+                    "the server function has not exited after %g s; possible deadlock: close() is blocking an "
+                    "asyncio loop that the function might need",
+                    CLOSE_TIMEOUT_S,
+                )
+            else:
+                log.warning(
+                    "the server function has not exited after %g s; close() is still waiting for it",
+                    CLOSE_TIMEOUT_S,
+                )
+                self._thread.join()
+        return self._thread.ended
 
     def __enter__(self) -> MemberThread[View]:
         return self
@@ -164,35 +162,68 @@ class MemberThread(Generic[View]):
 
         await asyncio.to_thread(self.close)
 
-    def _run(self) -> None:
-        try:
-            trio.run(self._main)
-            error: BaseException = Closed("this member was closed before it finished starting")
-        except BaseException as raised:
-            if self._opened.done():
-                raise
-            error = _unwrap_group(raised)
-        finally:
-            self._has_begun.set()
-        if not self._opened.done():
-            self._opened.set_exception(error)
+    async def _main(self, on_open: Callable[[None], None]) -> None:
+        async def run_calls(member: Member[View]) -> None:
+            async with trio.open_nursery() as nursery:
+                try:
+                    self._latest, self._nursery = member, nursery
+                    self._unread.append(member.poll)
+                    if not self._thread.opened.done():
+                        on_open(None)
+                    elif (wake := self._options.get("wake")) is not None:
+                        wake()  # the member's first events were queued before `poll` could return them
+                    self._begin_deferred(then=[])
+                    await trio.sleep_forever()
+                finally:
+                    self._nursery = None
 
-    async def _main(self) -> None:
-        self._token = trio.lowlevel.current_trio_token()
-        self._has_begun.set()
-        if self._is_closed:
-            return
-        with self._scope:
-            async with open_member(self._machine, **self._options) as member, trio.open_nursery() as nursery:
-                self._nursery = nursery
-                self._opened.set_result(member)
-                await trio.sleep_forever()
+        try:
+            if self._rejoins:
+                await self._run_with_rejoins(run_calls)
+            else:
+                async with open_member(cast(StateMachine[View], self._machine), **self._options) as member:
+                    await run_calls(member)
+        finally:
+            self._begin_deferred(then=None)
+
+    async def _run_with_rejoins(self, main: Callable[[Member[View]], Awaitable[None]]) -> None:
+        storage = self._options.get("storage")
+        storage = MemoryStorage() if storage is None else storage
+        if self._options.get("transport") or not isinstance(storage, str | os.PathLike | MemoryStorage):
+            raise UsageError(
+                "a member cannot be reopened with a transport or storage object that it has closed; pass an "
+                "instance of the state machine, or use run_member"
+            )
+
+        def opener() -> AbstractAsyncContextManager[Member[View]]:
+            machine = cast(Callable[[], StateMachine[View]], self._machine)()
+            options: dict[str, Any] = self._options | {"storage": storage}
+            if self._latest is not None:
+                options |= {"ticket": None, "create": False, "found": False}
+            return open_member(machine, **options)
+
+        try:
+            await run_member(opener, main)
+        except Exception as error:
+            if self._latest is None:
+                raise
+            if error is not self._latest._lifecycle.error:  # reopening failed, so no member reports the error
+                events = EventQueue(self._options.get("wake"))
+                self._unread.append(events.take)
+                events.put(Stopped(error))
+
+    def _begin_deferred(self, *, then: list[Callable[[], None]] | None) -> None:
+        deferred, self._deferred = self._deferred, then
+        for begin in deferred or ():
+            begin()
 
     # --- queries: thread-safe, return immediately ---
 
     @property
     def _member(self) -> Member[View]:
-        return self._opened.result()
+        if self._latest is None:
+            self._thread.opened.result()
+        return cast(Member[View], self._latest)
 
     @property
     def id(self) -> MemberId:
@@ -229,7 +260,11 @@ class MemberThread(Generic[View]):
 
     def poll(self) -> list[Event]:
         """Return the events that have occurred since the last call."""
-        return self._member.poll()
+        with self._polling:
+            events = []
+            while len(self._unread) > 1:
+                events += self._unread.popleft()()
+            return events + (self._unread[0]() if self._unread else [])
 
     # --- unreliable messages: thread-safe, return immediately ---
 
@@ -245,9 +280,7 @@ class MemberThread(Generic[View]):
         """
         check_unreliable(body, to)
         self._to_send.append((body, to))
-        assert self._token is not None
-        with suppress(trio.RunFinishedError):
-            self._token.run_sync_soon(self._send_waiting, idempotent=True)
+        self._thread.run_soon(self._send_waiting, idempotent=True)
 
     def poll_unreliable(self) -> list[Unreliable]:
         """Return the unreliable messages received since the last call. See `Member.poll_unreliable`."""
@@ -267,7 +300,7 @@ class MemberThread(Generic[View]):
 
         Canceling the future does not withdraw the request.
         """
-        return self._call(lambda: self._member.request(body, timeout, key=key))
+        return self.run(lambda own: own.request(body, timeout, key=key))
 
     def new_key(self) -> bytes:
         """Return a new idempotency key directly, not as a future. Thread-safe. See `Member.new_key`."""
@@ -275,7 +308,7 @@ class MemberThread(Generic[View]):
 
     def invite(self, *, uses: int = 1, expires_s: float = 86_400.0) -> CallResult[str]:
         """Open an invite and return a future for its ticket. See `Member.invite`."""
-        return self._call(lambda: self._member.invite(uses=uses, expires_s=expires_s))
+        return self.run(lambda own: own.invite(uses=uses, expires_s=expires_s))
 
     def short_code(self, *, uses: int = 1, valid_s: float = CODE_S, listed: str = "") -> CallResult[str]:
         """Create a short code that players can type to join, and return a future for it.
@@ -283,7 +316,7 @@ class MemberThread(Generic[View]):
         If you pass a title as the `listed` argument, the code is published on the LAN, and anyone on the LAN can
         join. See `Member.short_code`.
         """
-        return self._call(lambda: self._member.short_code(uses=uses, valid_s=valid_s, listed=listed))
+        return self.run(lambda own: own.short_code(uses=uses, valid_s=valid_s, listed=listed))
 
     @property
     def invitation(self) -> Invitation | None:
@@ -292,19 +325,20 @@ class MemberThread(Generic[View]):
 
     def relist(self, title: str | None) -> CallResult[None]:
         """Change the title under which the short code is listed, or hide it with None. See `Member.relist`."""
+        return self._run_sync(lambda own: own.relist(title))
 
-        async def relist() -> None:
-            self._member.relist(title)
+    def keep_invitation(
+        self, is_open: bool = True, *, listed: str = "", is_hidden: bool = False
+    ) -> CallResult[None]:
+        """Keep a short code and a ticket available in `invitation`, or close them. See `Member.keep_invitation`.
 
-        return self._call(relist)
+        A member that has rejoined its game needs a new call.
+        """
+        return self._run_sync(lambda own: own.keep_invitation(is_open, listed=listed, is_hidden=is_hidden))
 
     def close_short_code(self) -> CallResult[None]:
         """Close the open short code, if any. See `Member.close_short_code`."""
-
-        async def close() -> None:
-            self._member.close_short_code()
-
-        return self._call(close)
+        return self._run_sync(Member.close_short_code)
 
     def invites(self) -> tuple[Invite, ...]:
         """Return the open invites directly, not as a future. See `Member.invites`."""
@@ -312,7 +346,7 @@ class MemberThread(Generic[View]):
 
     def close_invite(self, invite_id: bytes) -> CallResult[None]:
         """Permanently close an invite. See `Member.close_invite`."""
-        return self._call(lambda: self._member.close_invite(invite_id))
+        return self.run(lambda own: own.close_invite(invite_id))
 
     @property
     def fingerprint(self) -> str:
@@ -321,66 +355,46 @@ class MemberThread(Generic[View]):
 
     def admit(self, member: MemberId) -> CallResult[None]:
         """Approve a waiting joiner. See `Member.admit`."""
-
-        async def admit() -> None:
-            self._member.admit(member)
-
-        return self._call(admit)
+        return self._run_sync(lambda own: own.admit(member))
 
     def refuse(self, member: MemberId, reason: str = "") -> CallResult[None]:
         """Reject a waiting joiner. See `Member.refuse`."""
-
-        async def refuse() -> None:
-            self._member.refuse(member, reason)
-
-        return self._call(refuse)
+        return self._run_sync(lambda own: own.refuse(member, reason))
 
     def hand_over(self, to: MemberId | None = None) -> CallResult[None]:
         """Ask the host to hand over its role (leadership transfer). See `Member.hand_over`."""
-        return self._call(lambda: self._member.hand_over(to))
+        return self.run(lambda own: own.hand_over(to))
 
     def read_barrier(self) -> CallResult[None]:
         """Return a future that completes once `state` includes every command committed before this call.
 
         See `Member.read_barrier`.
         """
-        return self._call(self._member.read_barrier)
+        return self.run(Member.read_barrier)
 
     def remove(self, member: MemberId) -> CallResult[None]:
         """Permanently remove another member from the cluster. See `Member.remove`."""
-        return self._call(lambda: self._member.remove(member))
+        return self.run(lambda own: own.remove(member))
 
     def leave(self) -> CallResult[None]:
         """Permanently leave the cluster. See `Member.leave`."""
-        return self._call(self._member.leave)
+        return self.run(Member.leave)
 
     def loss(self) -> CallResult[Loss]:
         """Return a future for a report of which commands `continue_alone` would lose. See `Member.loss`."""
-
-        async def look() -> Loss:
-            return self._member.loss()
-
-        return self._call(look)
+        return self._run_sync(Member.loss)
 
     def continue_alone(self, *, accept_loss: bool = False) -> CallResult[Loss]:
         """Recover from quorum loss by becoming the cluster's only member. See `Member.continue_alone`."""
-        return self._call(lambda: self._member.continue_alone(accept_loss=accept_loss))
+        return self.run(lambda own: own.continue_alone(accept_loss=accept_loss))
 
     def rejoin(self, generation: Generation) -> CallResult[None]:
         """Abandon this member's branch of the cluster's history and join another branch. See `Member.rejoin`."""
-
-        async def rejoin() -> None:
-            self._member.rejoin(generation)
-
-        return self._call(rejoin)
+        return self._run_sync(lambda own: own.rejoin(generation))
 
     def status(self) -> CallResult[Status]:
         """Return a future for a report on this member and its peers. See `Member.status`."""
-
-        async def take() -> Status:
-            return self._member.status()
-
-        return self._call(take)
+        return self._run_sync(Member.status)
 
     def run(self, function: Callable[[Member[View]], Awaitable[_T]]) -> CallResult[_T]:
         """Run `await function(member)` as a task in the member's thread, and return a future for its result.
@@ -392,61 +406,46 @@ class MemberThread(Generic[View]):
         the built-in UDP transport, a member that blocks anyway stays connected for up to `Settings.serve_hang_s`,
         because a separate thread sends its heartbeats. A custom transport has no such thread.
         """
-        return self._call(lambda: function(self._member))
-
-    def _call(self, function: Callable[[], Awaitable[_T]]) -> CallResult[_T]:
         future: CallResult[_T] = CallResult()
+        closed = "this member is closed; the call had no effect"
 
-        async def run_call() -> None:
+        async def run_call(member: Member[View]) -> None:
             try:
-                future.set_result(await function())
-            except trio.Cancelled:
-                message = (
-                    "this member was closed during the call, which may have taken effect; check the state "
-                    "before retrying"
-                )
-                future.set_exception(OutcomeUnknown(message))
-                raise
+                future.set_result(await function(member))
             except Exception as error:
                 future.set_exception(error)
+            finally:
+                if not future.done():
+                    message = (
+                        "this member was closed during the call, which may have taken effect; check the state "
+                        "before retrying"
+                    )
+                    future.set_exception(OutcomeUnknown(message))
 
         def begin() -> None:
-            assert self._nursery is not None
-            if not future.set_running_or_notify_cancel():
-                return
-            try:
-                self._nursery.start_soon(run_call)
-            except RuntimeError:  # `start_soon` fails if the member has stopped and closed its nursery
-                future.set_exception(Closed("this member is closed; the call had no effect"))
+            member = self._latest
+            is_reopening = member is None or (self._rejoins and isinstance(member._lifecycle.error, Superseded))
+            if is_reopening and self._deferred is not None:
+                self._deferred.append(begin)
+            elif future.set_running_or_notify_cancel():
+                if self._nursery is None:
+                    future.set_exception(Closed(closed))
+                else:
+                    self._nursery.start_soon(run_call, self._member)
 
-        try:
-            assert self._token is not None
-            self._token.run_sync_soon(begin)
-        except trio.RunFinishedError:
-            future.set_exception(Closed("this member is closed; the call had no effect"))
+        if not self._thread.run_soon(begin):
+            future.set_exception(Closed(closed))
         return future
 
+    def _run_sync(self, function: Callable[[Member[View]], _T]) -> CallResult[_T]:
+        async def call(member: Member[View]) -> _T:
+            return function(member)
 
-def _result_or_ctrl_c(future: Future[_T]) -> _T:
-    """Wait for the future's result in a way that Ctrl+C can interrupt.
-
-    On Windows, Ctrl+C cannot interrupt a wait on a lock (CPython: Python/thread_nt.h), so this polls with a short
-    timeout.
-    """
-    while sys.platform == "win32" and not future.done():
-        wait((future,), CTRL_C_POLL_S)
-    return future.result()
-
-
-def _unwrap_group(error: BaseException) -> BaseException:
-    """Unwrap any exception groups around `error` that contain just one exception, and return the result."""
-    while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
-        error = error.exceptions[0]
-    return error
+        return self.run(call)
 
 
 def start_member(
-    machine: StateMachine[View],
+    machine: StateMachine[View] | Callable[[], StateMachine[View]],
     *,
     storage: Storage | str | os.PathLike[str] | None = None,
     ticket: str | None = None,
@@ -469,6 +468,12 @@ def start_member(
 
     The arguments and exceptions are those of `open_member`. The state machine, `serve` and `wake` run in the
     background thread. Use the result as a context manager, or call its `close` method.
+
+    If `machine` is the state machine's class, or another function that creates one, the member also rejoins its
+    game by itself after another player has continued alone, as in `run_member`. `poll` then returns a `Stopped`
+    event with the error `Superseded`, followed by the events of the reopened member. Calls that you make in
+    between wait for that member. This form does not support `transport`, or a `Storage` other than
+    `MemoryStorage`.
     """
     options = {option: value for option, value in locals().items() if option != "machine"}
     member = MemberThread(machine, options)

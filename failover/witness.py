@@ -39,6 +39,7 @@ class Witness:
         self.address = member.address
         """The primary local address on which the witness listens."""
         self._member = member
+        self._lifecycle = member._lifecycle
 
     @property
     def fingerprint(self) -> str:

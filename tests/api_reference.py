@@ -64,9 +64,9 @@ PAGES = {
     "members": Page(
         "Members",
         "Functions that open a member, and the member's methods.",
-        "open_member Member start_member MemberThread Unreliable Invite Invitation Loss Group listed_games"
-        " ListedGame ticket_by_code check_relay fingerprint open_witness Witness Address freeze_support"
-        " restore_backup",
+        "open_member run_member Member start_member MemberThread Unreliable Invite Invitation Loss Group"
+        " listed_games ListedGame ticket_by_code check_relay fingerprint open_witness Witness Address"
+        " freeze_support restore_backup",
     ),
     "your-code": Page(
         "State machine and server function",

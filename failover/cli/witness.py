@@ -5,29 +5,29 @@ from __future__ import annotations
 import logging
 import os
 import re
-import signal
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import datetime
+from functools import partial
 from io import TextIOWrapper
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 import click
 import trio
 
 from failover.cli.data_folder import data_folder
-from failover.cli.witness_game import Options
+from failover.cli.witness_game import NewTicket, Options, WitnessedGame
 from failover.cli.witness_server import TICKETS, WitnessServer
 from failover.cli.witness_tickets import TEXT_MAX, tickets_in
 from failover.errors import BadAddress, BadSettings
 from failover.net.relay.names import RELAY_VARIABLE, parse_list
-from failover.node.runtime.portability import decode_text, read_text, stdin_is_terminal
+from failover.node.runtime.portability import decode_text, read_text, shutdown_signals, stdin_is_terminal
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.settings import Settings
 
 TICKETS_VARIABLE = "FAILOVER_TICKETS"
-_SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGBREAK") if hasattr(signal, name)]
 
 
 def _ports(context: click.Context, option: click.Parameter, given: str | None) -> Sequence[int]:
@@ -135,11 +135,24 @@ def witness(
         given = [str(click.prompt("Ticket", hide_input=True))]
     with _plain_output():
         _print_line("", f"storing games in {folder}; to add a game, put its ticket in {folder / TICKETS}")
-        was_signaled = trio.run(_serve, server, given)
+        was_signaled = trio.run(_run_until_signal, partial(server.run, given))
     if not was_signaled:
         raise click.ClickException(
             "no games to witness: no game could be joined with a ticket, and there is no stored game to resume"
         )
+
+
+def witness_one_game(storage: Path, ticket: str | None, **options: Any) -> None:
+    """Run the witness of a single game until a signal or its removal. This implements `demo-game witness`.
+
+    `options` are the fields of `Options`. Unlike `failover witness`, this raises errors instead of retrying.
+    """
+
+    async def run() -> None:
+        game = WitnessedGame(storage, Options(**options), click.echo)
+        await game.run(NewTicket(ticket) if ticket is not None else None)
+
+    trio.run(_run_until_signal, run)
 
 
 @contextmanager
@@ -188,13 +201,13 @@ def _settings(file: BinaryIO | None) -> Settings:
         raise click.ClickException(str(error)) from error
 
 
-async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
-    """Run the server. Return True if a signal stopped it, or False if it had no games to serve."""
+async def _run_until_signal(work: Callable[[], Awaitable[None]]) -> bool:
+    """Run `work`. Return True if a signal stopped it, or False if it returned."""
     was_signaled = False
 
     async def wait_for_signal() -> None:
         nonlocal was_signaled
-        with trio.open_signal_receiver(*_SIGNALS) as signals:
+        with trio.open_signal_receiver(*shutdown_signals()) as signals:
             async for _ in signals:
                 was_signaled = True
                 _print_line(
@@ -202,9 +215,9 @@ async def _serve(server: WitnessServer, tickets: Sequence[str]) -> bool:
                 )
                 nursery.cancel_scope.cancel()
 
-    async with trio.open_nursery() as nursery:
+    async with open_unwrapping_nursery() as nursery:
         nursery.start_soon(wait_for_signal)
-        await server.run(tickets)
+        await work()
         nursery.cancel_scope.cancel()
     return was_signaled
 

@@ -8,8 +8,8 @@ never deleted.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -44,9 +44,11 @@ class Options:
     bind: str = "::"
     ports: Sequence[int] = ()
     """The UDP ports to use, one per game. If empty, any free ports are used."""
+    port: int = 0
+    """The UDP port of a witness that serves a single game, and so has no `ports`."""
     addresses: Sequence[str] = ()
-    """Public IP addresses or hostnames to advertise to players, without a port. Each game adds its own port."""
-    relay: Sequence[str] | None = None
+    """Public addresses to advertise to players. With `ports`, they have no port, and each game adds its own."""
+    relay: str | Sequence[str] | None = None
     settings: failover.Settings = field(default_factory=failover.Settings)
 
 
@@ -55,7 +57,7 @@ class NewTicket:
     """A ticket for joining a game, together with the callback that reports its success or failure."""
 
     text: str
-    done: TicketCallback
+    done: TicketCallback = lambda succeeded: None
 
 
 class WitnessedGame:
@@ -110,7 +112,8 @@ class WitnessedGame:
         Returns True if the witness must stay closed, and False if the caller should open it again.
         """
         try:
-            return await self._run_witness()
+            await self.run(self._ticket)
+            return True
         except StorageMissing:
             # The witness never joined this game, so stop. Keep the storage file: it contains the witness's private
             # key, which is reused if another ticket for this game arrives.
@@ -132,19 +135,31 @@ class WitnessedGame:
             logging.getLogger("failover").error("%s: %r", self._path.name, error, exc_info=error)
             self._log.write(f"internal error: {error!r}; retrying")
             return False
-        finally:
-            self.witness = None
 
-    async def _run_witness(self) -> bool:
+    async def run(self, ticket: NewTicket | None) -> None:
+        """Run the witness until it is removed from the game. Unlike `serve`, this raises all errors."""
+        self._ticket = ticket
+        await failover.run_member(self._open_witness, self._log.watch, self._log.on_event)
+        old = self._path.with_suffix(REMOVED)
+        with suppress(OSError):
+            self._path.replace(old)
+        self._log.write(f"this witness was removed from the game; you can delete its storage file, {old.name}")
+
+    @asynccontextmanager
+    async def _open_witness(self) -> AsyncIterator[failover.Witness]:
         options, ticket = self._options, self._ticket
         with self._storage() as (storage, transport):
-            port = transport.address.port if transport is not None else 0
+            addresses = options.addresses
+            if transport is not None:
+                port = transport.address.port
+                addresses = [f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in addresses]
             async with failover.open_witness(
                 storage=storage,
                 ticket=ticket.text if ticket is not None else None,
                 name=options.name,
                 bind=options.bind,
-                addresses=[f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in options.addresses],
+                port=options.port,
+                addresses=addresses,
                 relay=options.relay,
                 settings=options.settings,
                 transport=transport,
@@ -155,13 +170,10 @@ class WitnessedGame:
                 self.witness, self._retry_delay_s = witness, RETRY_FIRST_S
                 self._log.opened(witness, has_joined=ticket is not None)
                 self._report_ticket_result(True)
-                was_removed = await self._log.follow(witness)
-        if was_removed:
-            old = self._path.with_suffix(REMOVED)
-            with suppress(OSError):
-                self._path.replace(old)
-            self._log.write(f"this witness was removed from the game; you can delete its storage file, {old.name}")
-        return was_removed
+                try:
+                    yield witness
+                finally:
+                    self.witness = None
 
     @contextmanager
     def _storage(self) -> Iterator[tuple[failover.Storage, failover.UdpTransport | None]]:

@@ -9,6 +9,7 @@ Output is rate-limited so that it cannot fill up a server's system journal, whic
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NoReturn
 
 import trio
 
@@ -17,8 +18,8 @@ from failover.ids import MemberId, short
 from failover.net.rate_limit import TokenBucket
 
 LINES_PER_S, LINES_BURST = 0.5, 30.0
-POLL_INTERVAL_S = 5.0
-"""How often the witness's status is checked for storage errors."""
+POLL_INTERVAL_S = 1.0
+"""How often the witness's status is checked for storage errors and for a change of its vote."""
 
 
 class GameLog:
@@ -36,6 +37,7 @@ class GameLog:
         self._suppressed = 0
         self._last = ""
         self._names: dict[MemberId, str] = {}
+        self._witness: failover.Witness
 
     def write(self, line: str) -> None:
         """Write a line, unless it repeats the previous line or exceeds the rate limit."""
@@ -52,31 +54,29 @@ class GameLog:
 
     def opened(self, witness: failover.Witness, *, has_joined: bool) -> None:
         """Log that the witness has joined or resumed a game, with its port and the other members."""
-        self._learn_names(witness)
+        self._witness = witness
+        self._learn_names()
         others = ", ".join(sorted(name for member, name in self._names.items() if member != witness.id))
         how = "joined" if has_joined else "resumed"
         self.write(f"{how}; listening on UDP port {witness.address.port}; other members: {others or 'unknown'}")
 
-    async def follow(self, witness: failover.Witness) -> bool:
-        """Log events until the witness closes. Return True if the witness was removed from the cluster."""
-        was_removed = False
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._watch_storage, witness)
-            async for event in witness.events():
-                self._learn_names(witness)
-                if isinstance(event, failover.MemberLeft) and event.member == witness.id:
-                    was_removed = True
-                elif line := self._line(event):
-                    self.write(line)
-            nursery.cancel_scope.cancel()
-        return was_removed
+    def on_event(self, event: failover.Event) -> None:
+        """Log one of the witness's events."""
+        self._learn_names()
+        if line := self._line(event):
+            self.write(line)
 
-    async def _watch_storage(self, witness: failover.Witness) -> None:
-        error = ""
+    async def watch(self, witness: failover.Witness) -> NoReturn:
+        """Log storage errors, and whether the witness votes, whenever either changes."""
+        error, votes = "", False
         while True:
-            before, error = error, witness.status().storage_error
-            if error != before:
+            status = witness.status()
+            if status.storage_error != error:
+                error = status.storage_error
                 self.write(f"storage error: {error}" if error else "storage recovered")
+            if any(each.votes for each in status.members if each.member == witness.id) != votes:
+                votes = not votes
+                self.write(_describe_vote(status, votes))
             await trio.sleep(POLL_INTERVAL_S)
 
     def _line(self, event: failover.Event) -> str:
@@ -90,23 +90,29 @@ class GameLog:
                 return "quorum regained"
             case failover.MemberJoined():
                 return f"{self._name(event.member)} joined"
-            case failover.MemberLeft():
+            case failover.MemberLeft() if event.member != self._witness.id:
                 return f"{self._name(event.member)} left permanently"
-            case failover.Stopped(failover.Superseded()):
-                return "a player continued alone and started a new generation of the game; rejoining shortly"
-            case failover.Stopped(error) if error is not None:
-                return f"stopped: {error}"
+            case failover.Rejoined():
+                return "rejoined the game that a player continued alone"
         return ""
 
-    def _learn_names(self, witness: failover.Witness) -> None:
+    def _learn_names(self) -> None:
         """Refresh the cache of member names.
 
         The cache also keeps the names of the 8 members that left most recently, so that log lines can still refer
         to them by name.
         """
-        known = {info.member: info.name or short(info.member) for info in witness.status().members}
+        known = {info.member: info.name or short(info.member) for info in self._witness.status().members}
         gone = {member: name for member, name in self._names.items() if member not in known}
         self._names = dict(list(gone.items())[-8:]) | known
 
     def _name(self, member: MemberId) -> str:
         return self._names.get(member, short(member))
+
+
+def _describe_vote(status: failover.Status, votes: bool) -> str:
+    *others, last = sorted(each.name for each in status.members if each.kind == "voter") or ["the players"]
+    players = f"{', '.join(others)} and {last}" if others else last
+    if votes:
+        return f"Voting as a witness for {players}. If one of them crashes, the game continues."
+    return f"Standing by: this witness's vote is not needed by {players} right now."

@@ -17,6 +17,7 @@ from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.bootstrap.startup import StartupState
 from failover.node.bootstrap.storage_copies import IncarnationRecorder
 from failover.node.discovery.dns_cache import DnsCache
+from failover.node.discovery.invitation_keeper import InvitationKeeper
 from failover.node.discovery.lan_search import LanSearch, lan_bind_address
 from failover.node.discovery.relay_link import RelayLink
 from failover.node.discovery.shared_codes import SharedCodes
@@ -47,6 +48,7 @@ from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.timing import Timing
 from failover.settings import Settings
+from failover.state.log_records import CloseInvite
 from failover.state.replica import Replica
 from failover.state.state_machine import StateMachine
 from failover.storage.contract import Storage
@@ -136,6 +138,14 @@ class Components:
             open_invites=self.short_codes.open_invites,
             ticket=self.invites.ticket,
             dropped=self.short_codes.dropped,
+        )
+        self.invitations = InvitationKeeper(
+            context,
+            self.short_codes,
+            self.relay,
+            open_invite=self.invites.open,
+            close_invite=lambda invite: self.requests.act(CloseInvite(invite)),
+            is_host=lambda: self.server.session is not None and self.server.session.is_running(),
         )
         self.divergence = DivergenceCheck(context)
         self.generations = Generations(

@@ -86,6 +86,8 @@ class Link:
         self._calls: deque[Call] = deque()
         """The unanswered calls. Only the first is in flight, which keeps a player's moves in order."""
         self._running: tuple[Member[RoomView], trio.Nursery] | None = None
+        self._member: Member[RoomView]
+        self._is_out_of_sync = False
 
     # --- any thread ---
 
@@ -174,14 +176,19 @@ class Link:
         while not condition() and not self.is_closed:
             await self.changed.wait()
 
-    async def run(self, member: Member[RoomView]) -> BaseException | None:
-        """Serve the room until the member stops, and return the error that stopped it, if any."""
+    def attach(self, member: Member[RoomView]) -> None:
+        """Switch to a newly opened member, before any of its events is passed to `on_event`."""
+        self._member, self._is_out_of_sync = member, False
         self.id, self._runs = member.id, self._runs + 1
+
+    async def run(self, member: Member[RoomView]) -> None:
+        """Send the player's calls and publish the state, until canceled or until the member has stopped."""
         async with trio.open_nursery() as nursery:
             self._running = member, nursery
             try:
-                nursery.start_soon(self._send_calls, member, nursery)
-                return await self._forward_events(member)
+                await self._send_calls(member, nursery)
+            except (Closed, OutcomeUnknown):
+                pass  # the member has stopped, and its `Stopped` event reports why
             finally:
                 self._running = None
                 nursery.cancel_scope.cancel()
@@ -227,43 +234,40 @@ class Link:
             call.reply.set_exception(Closed(f"the room is closed, so {call.name} was not sent"))
         self.notify()
 
-    async def _forward_events(self, member: Member[RoomView]) -> BaseException | None:
-        is_out_of_sync = False
-        async for event in member.events():
-            match event:
-                case failover.QuorumLost():
-                    self._missing = event.missing
-                    self._pause(member)
-                case failover.MemberConnected() | failover.MemberDisconnected() if self.paused:
-                    self._pause(member)
-                case failover.QuorumRegained():
-                    self._resume()
-                case failover.HostChanged():
-                    self._resume()
-                    if event.cause != "founded":
-                        self.notify(HostMigrated(event.name))
-                case failover.StateDiverged() if not is_out_of_sync:
-                    is_out_of_sync = True
-                    self.notify(OutOfSync())
-                case failover.GenerationMet():
-                    self._met_names = (event.name,)
-                    others = (each for each in self.split if each.member != event.member)
-                    self._set_split((*others, event) if event.is_split else tuple(others))
-                case failover.Rejoined() if event.kept_in:
-                    self.notify(MovesDiscarded(event.kept_entries, event.kept_in))
-                case failover.Stopped():
-                    self._set_split(())
-                    return event.error
-        return None
+    def on_event(self, event: failover.Event) -> None:
+        """Translate one of the member's events into room events."""
+        match event:
+            case failover.QuorumLost():
+                self._missing = event.missing
+                self._pause()
+            case failover.MemberConnected() | failover.MemberDisconnected() if self.paused:
+                self._pause()
+            case failover.QuorumRegained():
+                self._resume()
+            case failover.HostChanged():
+                self._resume()
+                if event.cause != "founded":
+                    self.notify(HostMigrated(event.name))
+            case failover.StateDiverged() if not self._is_out_of_sync:
+                self._is_out_of_sync = True
+                self.notify(OutOfSync())
+            case failover.GenerationMet():
+                self._met_names = (event.name,)
+                others = (each for each in self.split if each.member != event.member)
+                self._set_split((*others, event) if event.is_split else tuple(others))
+            case failover.Rejoined() if event.kept_in:
+                self.notify(MovesDiscarded(event.kept_entries, event.kept_in))
+            case failover.Stopped():
+                self._set_split(())
 
     def _set_split(self, split: tuple[failover.GenerationMet, ...]) -> None:
         before, self.split = self.split, split
         if split != before:
             self.notify(Split(tuple(each.name for each in split)) if split else SplitEnded())
 
-    def _pause(self, member: Member[RoomView]) -> None:
+    def _pause(self) -> None:
         """Emit `Paused` with the voters that were missing, except those that have been heard from since."""
-        present = {each.name for each in member.status().members if each.is_connected}
+        present = {each.name for each in self._member.status().members if each.is_connected}
         paused = Paused(tuple(name for name in self._missing if name not in present) or self._missing)
         if paused != self.paused:
             self.paused = paused
@@ -275,20 +279,17 @@ class Link:
             self.notify(Resumed())
 
     async def _send_calls(self, member: Member[RoomView], nursery: trio.Nursery) -> None:
-        try:
-            # Publish nothing until a command of our own has been applied. Until then, the member is replaying old
-            # log entries, and the room's clock is out of date.
-            await self._request(member, encode(["tick"]))
-            while member.state.room.find(self.id) is None:
-                await member.state.changed.wait()
-            self._publish(member.state.room)
-            nursery.start_soon(self._publish_changes, member)
-            while True:
-                while not self._calls:
-                    await self.changed.wait()
-                await self._send(member, self._calls[0])
-        except (Closed, OutcomeUnknown):
-            pass  # the member has stopped, and its `Stopped` event ends `run`
+        # Publish nothing until a command of our own has been applied. Until then, the member is replaying old log
+        # entries, and the room's clock is out of date.
+        await self._request(member, encode(["tick"]))
+        while member.state.room.find(self.id) is None:
+            await member.state.changed.wait()
+        self._publish(member.state.room)
+        nursery.start_soon(self._publish_changes, member)
+        while True:
+            while not self._calls:
+                await self.changed.wait()
+            await self._send(member, self._calls[0])
 
     async def _send(self, member: Member[RoomView], call: Call) -> None:
         try:

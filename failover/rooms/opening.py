@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import AsyncIterator, Callable, Sequence
-from concurrent.futures import wait
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any, Protocol, cast
@@ -12,16 +10,14 @@ from typing import Any, Protocol, cast
 import trio
 
 import failover
-from failover import Closed, ListedGame, UsageError
+from failover import ListedGame, UsageError
+from failover.node.runtime.loop_thread import LoopThread
 from failover.rooms.game import Game, Player
-from failover.rooms.reply import Reply, is_in_trio, trio_caller
+from failover.rooms.reply import is_in_trio
 from failover.rooms.room import Room, View
 from failover.rooms.saved import SavedRoom
 from failover.rooms.schema import schema_of
 from failover.rooms.session import Session
-
-CTRL_C_POLL_S = 0.1
-"""On Windows, Ctrl+C cannot interrupt a wait, so opening a room waits in steps of this length."""
 
 
 class GameWithView(Protocol[View]):
@@ -53,7 +49,7 @@ def create_room(
             environment variable, and "" forbids any relay.
         options: Network options for `failover.open_member`, such as `port`, `addresses` and `settings`.
     """
-    return _RoomThread(game, None, name, listed, relay, options).start()
+    return _open_in_thread(game, None, name, listed, {**options, "relay": relay})
 
 
 def join_room(
@@ -82,7 +78,7 @@ def join_room(
     """
     if not isinstance(code, str):
         raise UsageError(f"code must be a room's code or ticket, got {code!r}")
-    return _RoomThread(game, code, name, False, relay, options).start()
+    return _open_in_thread(game, code, name, False, {**options, "relay": relay})
 
 
 def resume_room(
@@ -99,7 +95,7 @@ def resume_room(
     """
     if not isinstance(saved, SavedRoom):
         raise UsageError(f"saved must be an item from saved_rooms(), got {saved!r}")
-    return _RoomThread(game, saved, saved.name, False, relay, options).start()
+    return _open_in_thread(game, saved, saved.name, False, {**options, "relay": relay})
 
 
 @asynccontextmanager
@@ -117,18 +113,18 @@ async def open_room(
     This creates a room if `code` is None, joins one if it is a string, and resumes one if it is a `SavedRoom`. See
     `create_room` and `join_room` for the other arguments and the errors.
     """
+    listed, options = listed and code is None, {**options, "relay": relay}
     if is_in_trio():
         schema = schema_of(cast(type[Game[Any]], game))
-        session = Session(schema, code, name, listed and code is None, {**options, "relay": relay})
+        session = Session(schema, code, name, listed, options)
         async with session.running():
             yield Room(schema, session.link, session.request_close)
         return
-    thread: _RoomThread = _RoomThread(game, code, name, listed and code is None, relay, options)
-    thread.begin()
+    thread = _start_thread(game, code, name, listed, options)
     try:
         yield await thread.opened
     finally:
-        thread.request_close(is_leaving=False)
+        thread.cancel()
         await thread.ended
 
 
@@ -143,69 +139,36 @@ def list_rooms(game: type[Game[Any]], seconds: float = 1.0) -> tuple[ListedGame,
     return trio.run(partial(failover.listed_games, within_s=seconds, application_id=schema_of(game).game.id))
 
 
-class _RoomThread:
-    """Runs a `Session` in a background thread."""
+def _start_thread(
+    game: type[Any], target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
+) -> LoopThread[Room[Any]]:
+    """Start running a `Session` in a background thread."""
+    schema = schema_of(game)
 
-    def __init__(
-        self,
-        game: type[Any],
-        target: str | SavedRoom | None,
-        name: str,
-        listed: bool,
-        relay: str | Sequence[str] | None,
-        options: dict[str, Any],
-    ) -> None:
-        self._schema = schema_of(game)
-        self._new_session = partial(Session, self._schema, target, name, listed, {**options, "relay": relay})
-        self._thread = threading.Thread(target=self._run, name="failover room", daemon=True)
-        self._stop: Reply[Callable[[bool], None]] = Reply()
-        """Receives the function that stops the thread, as soon as its trio loop is running."""
-        self.opened: Reply[Room[Any]] = Reply()
-        self.ended: Reply[None] = Reply()
+    async def main(on_open: Callable[[Room[Any]], None]) -> None:
+        session = Session(schema, target, name, listed, options)
 
-    def begin(self) -> None:
-        self._thread.start()
+        def close(is_leaving: bool) -> None:
+            session.request_close(is_leaving)
+            thread.cancel()
+            thread.join()
 
-    def start(self) -> Room[Any]:
-        """Start the thread, and block until the room is open."""
-        self.begin()
-        try:
-            while not self.opened.done():
-                wait((self.opened,), CTRL_C_POLL_S)
-            return self.opened.result()
-        except BaseException:
-            self._close(is_leaving=False)
-            raise
+        async with session.running():
+            on_open(Room(schema, session.link, close))
+            await session.link.wait_until(lambda: False)
 
-    def request_close(self, is_leaving: bool) -> None:
-        self._stop.add_done_callback(lambda stop: stop.result()(is_leaving))
+    thread: LoopThread[Room[Any]] = LoopThread("room", main)
+    thread.start()
+    return thread
 
-    def _close(self, is_leaving: bool) -> None:
-        self.request_close(is_leaving)
-        if threading.current_thread() is not self._thread:
-            self._thread.join()
 
-    def _run(self) -> None:
-        try:
-            trio.run(self._main)
-            if not self.opened.done():
-                raise Closed("the room was closed before it had opened")
-        except BaseException as error:
-            if self.opened.done():
-                raise
-            self.opened.set_exception(error)
-        finally:
-            self.ended.set_result(None)
-
-    async def _main(self) -> None:
-        session, run_soon = self._new_session(), trio_caller()
-        with trio.CancelScope() as scope:
-
-            def stop(is_leaving: bool) -> None:
-                session.request_close(is_leaving)
-                run_soon(scope.cancel)
-
-            self._stop.set_result(stop)
-            async with session.running():
-                self.opened.set_result(Room(self._schema, session.link, self._close))
-                await session.link.wait_until(lambda: False)
+def _open_in_thread(
+    game: type[Any], target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
+) -> Room[Any]:
+    thread = _start_thread(game, target, name, listed, options)
+    try:
+        return thread.wait_until_open()
+    except BaseException:
+        thread.cancel()
+        thread.join()
+        raise

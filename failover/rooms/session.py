@@ -12,7 +12,7 @@ from typing import Any
 import trio
 
 import failover
-from failover import BadTicket, FailoverError, Member, StorageInUse, Superseded
+from failover import BadTicket, Member, StorageInUse, Superseded
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms import saved
 from failover.rooms.conversion import encode
@@ -62,7 +62,7 @@ class Session:
         self._path: Path | None = None
         self._summary: tuple[list[str], str] | None = None
         self._closing = trio.Event()
-        self._is_leaving = False
+        self._is_leaving = self._has_left = False
         self.link = Link(self._surroundings.clock)
 
     def request_close(self, is_leaving: bool) -> None:
@@ -86,34 +86,38 @@ class Session:
                 self._closing.set()
 
     async def _run(self, nursery: trio.Nursery, task_status: trio.TaskStatus[None]) -> None:
-        reason, has_left = "The room was closed.", False
+        @asynccontextmanager
+        async def opener() -> AsyncIterator[Member[RoomView]]:
+            async with AsyncExitStack() as stack:
+                if self._path is not None:
+                    yield await self._open(stack, self._path)
+                    return
+                member = await self._open_first(stack)
+                scope.shield = True  # a canceled block must still send its last moves and leave
+                task_status.started()
+                if self._listed:
+                    self.link.send(Call("list", encode(["list"]), Reply(), lambda _: None))
+                yield member
+
+        def on_event(event: failover.Event) -> None:
+            self.link.on_event(event)
+            if isinstance(event, failover.Stopped) and isinstance(event.error, Superseded):
+                nursery.start_soon(self.link.pause_unless_reopened)
+
+        reason = "The room was closed."
         try:
             with trio.CancelScope() as scope:
-                async with AsyncExitStack() as stack:
-                    member = await self._open_first(stack)
-                    scope.shield = True  # a canceled block must still send its last moves and leave
-                    task_status.started()
-                    if self._listed:
-                        self.link.send(Call("list", encode(["list"]), Reply(), lambda _: None))
-                    has_left, error = await self._serve(member)
-                    # Another player has continued alone. Reopening the storage file joins that player's game.
-                    while isinstance(error, Superseded):
-                        nursery.start_soon(self.link.pause_unless_reopened)
-                        await stack.aclose()
-                        try:
-                            member = await self._open(stack, self._path)
-                        except FailoverError as failure:
-                            error = failure
-                        else:
-                            has_left, error = await self._serve(member)
-            if error is not None:
-                reason = f"The room was closed by an error: {error}"
-            elif not self._closing.is_set():
-                reason, has_left = "You were removed from the room.", True
-            elif has_left:
+                await failover.run_member(opener, self._serve, on_event)
+            if not self._closing.is_set():
+                reason, self._has_left = "You were removed from the room.", True
+            elif self._has_left:
                 reason = "You left the room."
+        except Exception as error:
+            if not scope.shield:  # the room never opened
+                raise
+            reason = f"The room was closed by an error: {error}"
         finally:
-            if has_left and self._path is not None:
+            if self._has_left and self._path is not None:
                 saved.delete(self._path)
                 self._path = None
             self._save_summary()
@@ -158,27 +162,19 @@ class Session:
             failover.open_member(machine, storage=path, serve=server, name=self._name, **how, **self._options)
         )
         self._path = path
+        self.link.attach(member)
         return member
 
-    async def _serve(self, member: Member[RoomView]) -> tuple[bool, BaseException | None]:
-        """Run until the member stops or the room is closed. Return whether the player left, and any error."""
-        has_left = False
-
-        async def close_on_request() -> None:
-            nonlocal has_left
-            await self._closing.wait()
-            with trio.CancelScope(shield=True):  # leaving stops the member, which cancels the nursery
-                has_left = await self.link.finish(member, is_leaving=self._is_leaving)
-            nursery.cancel_scope.cancel()
-
-        error = None
+    async def _serve(self, member: Member[RoomView]) -> None:
+        """Run until the room is closed, or until the member stops and `run_member` cancels this task."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(close_on_request)
             nursery.start_soon(self._keep_summary)
             nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
-            error = await self.link.run(member)
+            nursery.start_soon(self.link.run, member)
+            await self._closing.wait()
+            with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
+                self._has_left = await self.link.finish(member, is_leaving=self._is_leaving)
             nursery.cancel_scope.cancel()
-        return has_left, error
 
     async def _keep_summary(self) -> None:
         while True:

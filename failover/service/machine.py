@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import logging
 import signal
-from collections.abc import Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from hashlib import blake2s
 from pathlib import Path
 
@@ -78,25 +80,27 @@ async def run_machine(
             nursery.start_soon(_shut_down, ending, runner, nursery.cancel_scope)
             url = await nursery.start(serve_site, api_site(gate.respond), bind, port, tls)
             log.info("serving HTTP at %s%s", url, " and on all other interfaces" if bind in _WILDCARDS else "")
+            opener = partial(_open_member, cluster, local, runner, ending, gate)
             while True:
                 try:
-                    await _run_member(cluster, local, runner, ending, gate)
-                    break
+                    await failover.run_member(opener)
+                    raise failover.Closed(
+                        "this machine was removed from the cluster; delete its storage file to join as a new "
+                        "member"
+                    )
                 except failover.FoundedElsewhere as error:
                     log.warning("%s", error)
                     _delete_storage(local)
-                except failover.Superseded:
-                    log.warning("the cluster has continued without this machine; rejoining it")
                 except (failover.Unreachable, failover.NotAdmitted) as error:
                     log.warning("%s; retrying", error)
                 await trio.sleep(RETRY_DELAY_S)
-            nursery.cancel_scope.cancel()
 
 
-async def _run_member(
+@asynccontextmanager
+async def _open_member(
     cluster: ClusterFile, local: LocalConfig, runner: CommandRunner | None, ending: trio.Event, gate: Gate
-) -> None:
-    """Open the member and serve HTTP until the member stops."""
+) -> AsyncIterator[failover.Member]:
+    """Open the member, and run its coordinator and its HTTP API during the `async with` block."""
     if local.folder is not None:
         try:
             local.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -124,14 +128,8 @@ async def _run_member(
     ):
         await nursery.start(coordinator.run, member)
         nursery.start_soon(gate.serve, AppState(member, gate.logs, ending.set, coordinator=coordinator))
-        async for event in member.events():
-            if isinstance(event, failover.Stopped):
-                nursery.cancel_scope.cancel()
-                if event.error is not None:
-                    raise event.error
-                raise failover.Closed(
-                    "this machine was removed from the cluster; delete its storage file to join as a new member"
-                )
+        yield member
+        nursery.cancel_scope.cancel()
 
 
 async def _handle_signals(ending: trio.Event) -> None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -28,8 +28,6 @@ from failover.sidecar.machine import SidecarMachine
 from failover.sidecar.messages import Messages
 from failover.sidecar.session import Session, event_message
 from failover.sidecar.state_streamer import StateStreamer
-
-log = logging.getLogger("failover")
 
 FINAL_MESSAGE_TIMEOUT_S = 1.0
 """Seconds allowed for delivering a final message to the game before the sidecar exits."""
@@ -78,6 +76,7 @@ class Sidecar:
         self.hosting = Hosting()
         self._listener = Listener(options.token, self._on_connect, self._on_disconnect)
         self._session: Session | None = None
+        self._final_event: failover.Stopped | None = None
         self._is_open = False
         """Whether a member has been opened or is being opened."""
         self._settled = trio.Event()
@@ -178,63 +177,56 @@ class Sidecar:
     async def _run_member(
         self, options: SidecarOptions, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED
     ) -> None:
-        """Open the member, and run it until it leaves the cluster.
+        """Open the member, and run it until it leaves the cluster."""
 
-        If another member has continued the game without this one (`continue_alone`), this member stops with
-        `Superseded`. This method then reopens the member so that it rejoins the cluster.
-        """
+        async def main(member: failover.Member) -> None:
+            nonlocal task_status
+            task_status.started()
+            task_status = trio.TASK_STATUS_IGNORED  # this function runs again after a rejoin
+            await trio.sleep_forever()
+
         with open_log() as logs:
-            while True:
-                machine = SidecarMachine(options.application_id, options.max_members)
-                opening = failover.open_member(
-                    machine,
-                    storage=self._storage,
-                    ticket=options.ticket,
-                    create=options.create,
-                    name=options.name,
-                    bind=options.bind,
-                    port=options.udp_port,
-                    addresses=options.addresses,
-                    relay=options.relay,
-                    settings=options.settings,
-                    serve=partial(self.hosting.serve, machine.game),
-                )
-                try:
-                    async with opening as member, open_unwrapping_nursery() as nursery:
-                        session = Session(member, machine, nursery, options.settings.request_timeout_s)
-                        await self._serve(session, logs, task_status)
-                        nursery.cancel_scope.cancel()
-                    break
-                except failover.Superseded as error:
-                    log.warning("%s", error)
-                    task_status = trio.TASK_STATUS_IGNORED
+            await failover.run_member(partial(self._open_session, options, logs), main, self._on_event)
         self._watch.end("the member is no longer in the cluster")
 
-    async def _serve(self, session: Session, logs: LogStream, task_status: trio.TaskStatus[None]) -> None:
-        """Forward the member's events to the game until the member stops.
-
-        If an error stopped the member, raise that error.
-        """
-        app = AppState(session.member, logs, self.end)
-        self._listener.router = Router(app, Auth("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
-        self._session = session
-        session.nursery.start_soon(requeue_expired, app)
-        try:
-            await self._attach()
-            task_status.started()
-            async for event in session.member.events():
-                if not isinstance(event, failover.Stopped):
-                    session.queue_event(event_message(event))
-                elif isinstance(event.error, failover.Superseded):
-                    raise event.error
-                else:
+    @asynccontextmanager
+    async def _open_session(self, options: SidecarOptions, logs: LogStream) -> AsyncIterator[failover.Member]:
+        """Open a member, and serve it to the game and over HTTP during the `async with` block."""
+        machine = SidecarMachine(options.application_id, options.max_members)
+        opening = failover.open_member(
+            machine,
+            storage=self._storage,
+            ticket=options.ticket,
+            create=options.create,
+            name=options.name,
+            bind=options.bind,
+            port=options.udp_port,
+            addresses=options.addresses,
+            relay=options.relay,
+            settings=options.settings,
+            serve=partial(self.hosting.serve, machine.game),
+        )
+        async with opening as member, open_unwrapping_nursery() as nursery:
+            app = AppState(member, logs, self.end)
+            self._listener.router = Router(app, Auth("0.0.0.0", self._options.token))  # noqa: S104 - always require the token
+            self._session = Session(member, machine, nursery, options.settings.request_timeout_s)
+            nursery.start_soon(requeue_expired, app)
+            try:
+                await self._attach()
+                yield member
+                if self._final_event is not None and self._listener.game is not None:
                     with trio.move_on_after(FINAL_MESSAGE_TIMEOUT_S):
-                        if self._listener.game is not None:
-                            await self._listener.game.send(event_message(event))
-                    if event.error is not None:
-                        raise event.error
-        finally:
-            self._session = self._listener.router = None
+                        await self._listener.game.send(event_message(self._final_event))
+            finally:
+                self._session = self._listener.router = None
+            nursery.cancel_scope.cancel()
+
+    def _on_event(self, event: failover.Event) -> None:
+        assert self._session is not None
+        if not isinstance(event, failover.Stopped):
+            self._session.queue_event(event_message(event))
+        elif not isinstance(event.error, failover.Superseded):  # to a game, `stopped` means that the sidecar exits
+            self._final_event = event
 
     # --- the game ---
 

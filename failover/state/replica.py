@@ -165,13 +165,6 @@ class Replica:
             self._cached_digest = (self.applied_index, self.digest())
         return self._cached_digest[1]
 
-    def knows_invite(self, invite: bytes) -> bool:
-        """Return whether the invite with this id is still stored, even if it is used up or has expired.
-
-        An invite is deleted only when it is closed, or when its slot is needed for a newer invite.
-        """
-        return self.cluster_info is not None and invite in self.cluster_info.invites
-
     def snapshot(self) -> Iterator[bytes]:
         """Return a snapshot of the whole replicated state, as an iterator of chunks.
 

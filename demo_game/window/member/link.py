@@ -110,7 +110,7 @@ class Link:
         self.recorder, self._attacks = GameRecorder(), AttackQueue(self._wake)
         return Hexhold(self.recorder, self.opening.journal, self.agreement, self._attacks)
 
-    def _in_thread(self, work: Callable[[], None]) -> None:
+    def _in_thread(self, work: Callable[[], object]) -> None:
         thread = threading.Thread(target=work, name="hexhold link", daemon=True)
         self._threads.append(thread)
         thread.start()

@@ -78,6 +78,8 @@ class Invitation:
     """
     title: str
     """The title under which the game appears in `listed_games`, or "" if the game is not listed."""
+    problem: str = ""
+    """The reason why `Member.keep_invitation` could not open a short code. If this is set, `code` is ""."""
 
 
 def _code_of(ticket: Ticket) -> str:
@@ -173,6 +175,12 @@ class SharedCodes:
         newest = self._newest
         return newest[1] if newest is not None and self._is_open(newest[0]) else None
 
+    @property
+    def is_listable(self) -> bool:
+        """Whether the code that `relist` acts on was opened with a title."""
+        code = self._controlled()
+        return code is not None and bool(code.title)
+
     def open(self, ticket: Ticket, uses: int, valid_s: float, title: str) -> str:
         """Open, serve and return a code for the invite in `ticket`.
 
@@ -218,6 +226,11 @@ class SharedCodes:
         if (code := self._controlled()) is not None:
             self._close(code)
         self._own = None
+
+    def close_code_of(self, invite: bytes) -> None:
+        """Close an invite's code on all members, if it has one."""
+        if (code := self._codes.get(invite)) is not None and not code.is_closed:
+            self._close(code)
 
     def stop(self) -> None:
         """Stop serving for good, and let the other members take over without waiting for a timeout."""

@@ -74,7 +74,14 @@ class SimulatedRoom:
     async def _run_player(self, member: Member[Any], rng: random.Random) -> None:
         link = Link(trio.current_time)
         room: Room[Any] = Room(self._schema, link, lambda is_leaving: None)
+        link.attach(member)
+
+        async def forward_events() -> None:
+            async for event in member.events():
+                link.on_event(event)
+
         async with trio.open_nursery() as nursery:
+            nursery.start_soon(forward_events)
             nursery.start_soon(link.run, member)
             with trio.move_on_after(GATHER_S):
                 await link.wait_until(lambda: link.latest and len(link.latest[0].people) >= self.members)

@@ -9,7 +9,7 @@ import pytest
 import trio
 
 import failover
-from demo_game.window.member.opening_errors import opening_error
+from demo_game.client.error_text import opening_error
 from failover.cli import doctor_checks, doctor_report
 from failover.net import sockets
 from failover.net.addresses import Address

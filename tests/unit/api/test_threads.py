@@ -3,6 +3,7 @@
 import inspect
 import threading
 from concurrent.futures import Future
+from contextlib import closing
 
 import pytest
 import trio
@@ -65,10 +66,10 @@ def test_a_member_that_cannot_open_raises_in_the_callers_thread(tmp_path):
 
 def test_closing_before_starting_returns_and_makes_start_raise_closed(tmp_path):
     member = failover.MemberThread(Ledger(), {"found": True, "bind": "127.0.0.1", "storage": tmp_path / "game.db"})
-    closing = threading.Thread(target=member.close, daemon=True)
-    closing.start()
-    closing.join(30)
-    assert not closing.is_alive()
+    thread = threading.Thread(target=member.close, daemon=True)
+    thread.start()
+    thread.join(30)
+    assert not thread.is_alive()
     with pytest.raises(failover.Closed):
         member.start()
     assert not list(tmp_path.iterdir())
@@ -144,8 +145,64 @@ async def test_check_open_raises_once_the_member_is_closed():
         member.check_open()
 
 
+def test_opening_and_closing_need_not_block():
+    member = failover.MemberThread(Ledger(), {"create": True, "bind": "127.0.0.1"})
+    member.start(wait=False).result(DEADLINE_S)
+    ticket = member.invite().result(DEADLINE_S)
+    member.close(wait=False).result(DEADLINE_S)
+    joiner = failover.MemberThread(Ledger(), {"ticket": ticket, "bind": "127.0.0.1"})
+    opened = joiner.start(wait=False)
+    joiner.close(wait=False).result(DEADLINE_S)
+    assert isinstance(opened.exception(0), failover.Closed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("can_reopen", [True, False])
+def test_a_member_that_was_given_a_factory_rejoins_by_itself(can_reopen, tmp_path):
+    reopening, may_reopen, machines, events = threading.Event(), threading.Event(), [], []
+
+    def new_machine():
+        if machines:
+            reopening.set()
+            assert may_reopen.wait(DEADLINE_S) and can_reopen
+        machines.append(Ledger())
+        return machines[-1]
+
+    def has_seen(member, kind):
+        events.extend(member.poll())
+        return any(isinstance(event, kind) for event in events)
+
+    options = {"storage": tmp_path / "ben.db", "bind": "127.0.0.1", "settings": RELAXED}
+    with failover.start_member(Ledger(), create=True, bind="127.0.0.1", settings=RELAXED) as ada:
+        with failover.start_member(Ledger(), ticket=ada.invite().result(DEADLINE_S), **options) as ben:
+            wait_for(lambda: all(each.votes for each in ada.status().result(DEADLINE_S).members))
+            ben.request(b"together").result(DEADLINE_S)
+            ben._member._parts.engine._peers._context.transmit = lambda data, address: None  # as if it crashed
+        wait_for(lambda: has_seen(ada, failover.QuorumLost))
+        ada.continue_alone().result(DEADLINE_S)
+        ada.request(b"alone").result(DEADLINE_S)
+        events.clear()
+        with failover.start_member(new_machine, **options) as ben:
+            assert reopening.wait(DEADLINE_S)
+            reply = ben.request(b"sent while reopening")
+            may_reopen.set()
+            if can_reopen:
+                assert reply.result(DEADLINE_S) == b"2" and has_seen(ben, failover.Rejoined)
+                wait_for(lambda: ben.state == (b"together", b"alone", b"sent while reopening"))
+            else:
+                assert isinstance(reply.exception(DEADLINE_S), failover.Closed)
+    has_seen(ben, failover.Stopped)
+    errors = [type(event.error) for event in events if isinstance(event, failover.Stopped)]
+    assert errors == [failover.Superseded, type(None) if can_reopen else AssertionError]
+
+
+def test_a_factory_cannot_be_combined_with_objects_that_the_member_closes(tmp_path):
+    with closing(failover.SqliteStorage(tmp_path / "game.db")) as storage, pytest.raises(failover.UsageError):
+        failover.start_member(Ledger, storage=storage, create=True)
+
+
 def test_start_member_takes_the_same_options_as_open_member():
     options = [
         list(inspect.signature(each).parameters.items()) for each in (failover.open_member, failover.start_member)
     ]
-    assert options[0] == options[1]
+    assert options[0][1:] == options[1][1:]  # `start_member` also takes a factory of state machines

@@ -59,12 +59,10 @@ def test_a_witness_reads_tickets_and_settings_in_any_encoding(tmp_path, monkeypa
     (tmp_path / "settings.toml").write_bytes(mark + "request_timeout_s = 7.0  # Łukasz\r\n".encode(encoding))
     received = []
 
-    async def serve(options, tickets):
-        received.append((options.settings.request_timeout_s, tickets))
-        return True
+    async def run(server, tickets):
+        received.append((server._options.settings.request_timeout_s, tickets))
 
-    monkeypatch.setattr(witness, "WitnessServer", lambda folder, options, say: options)
-    monkeypatch.setattr(witness, "_serve", serve)
+    monkeypatch.setattr(witness.WitnessServer, "run", run)
     monkeypatch.chdir(tmp_path)
     CliRunner().invoke(main, ["witness", "--folder=.", "--tickets-from=tickets.txt", "--settings=settings.toml"])
     assert received == [(7.0, [ticket])]

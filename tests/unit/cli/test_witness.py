@@ -176,7 +176,7 @@ async def test_an_exception_in_one_game_does_not_affect_the_others(games, tmp_pa
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
         sick = next(game for game in it.server.games.values() if ada.id in _members(game))
         sick.witness._member._parts.lifecycle.stop(RuntimeError("planted"))
-        await until(lambda: it.count("stopped: planted"))
+        await until(lambda: it.count("internal error: RuntimeError('planted')"))
         await until(lambda: it.count("resumed"))
         await until(lambda: it.open == 2 and has_witness(ada) and has_witness(ben))
 

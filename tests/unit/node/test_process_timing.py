@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 import failover
-from failover import member_thread
 from failover.node import node
+from failover.node.runtime import loop_thread
 from failover.node.runtime.process_timing import punctual_timers, switch_interval_s, switch_threads_quickly
 from tests.unit.support.tally import Tally
 
@@ -124,7 +124,6 @@ def test_accurate_timers_are_enabled_while_a_member_is_open(monkeypatch: pytest.
 def test_ctrl_c_interrupts_start_member_on_windows(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ctrl+C cannot interrupt a lock wait on Windows, so each wait must be short."""
     waits: list[float] = []
-    opened: Future[int] = Future()
 
     def wait(futures: tuple[Future[int]], timeout: float) -> None:
         waits.append(timeout)
@@ -132,6 +131,6 @@ def test_ctrl_c_interrupts_start_member_on_windows(monkeypatch: pytest.MonkeyPat
             futures[0].set_result(5)
 
     monkeypatch.setattr(sys, "platform", "win32")
-    monkeypatch.setattr(member_thread, "wait", wait)
-    assert member_thread._result_or_ctrl_c(opened) == 5
+    monkeypatch.setattr(loop_thread, "wait", wait)
+    assert loop_thread.LoopThread("member", None).wait_until_open() == 5
     assert waits == [0.1, 0.1, 0.1]

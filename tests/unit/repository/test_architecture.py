@@ -42,7 +42,12 @@ MAY_IMPORT = {
 MAY_IMPORT_BESIDE_PUBLIC = {
     "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
     "http": ("failover.http", "failover.machines", "failover.node.runtime.trio_tools"),
-    "rooms": ("failover.rooms", "failover.machines.coding", "failover.node.runtime.trio_tools"),
+    "rooms": (
+        "failover.rooms",
+        "failover.machines.coding",
+        "failover.node.runtime.loop_thread",
+        "failover.node.runtime.trio_tools",
+    ),
     "sidecar": (
         "failover.sidecar",
         "failover.machines",
@@ -60,6 +65,8 @@ MAY_IMPORT_BESIDE_PUBLIC = {
 }
 # The HTTP server can serve any site, and must work without the `service` extra.
 ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
+SHARED_WITNESS = ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_game")
+"""The game's only private import: its `witness` command runs the code of `failover witness`."""
 # A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
 # them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
 # sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
@@ -142,6 +149,10 @@ def http_server_breaks(tree: ast.AST) -> Iterator[str]:
 
 def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
     for name in imported(tree):
+        if (path, name) == SHARED_WITNESS:
+            continue
+        if path.startswith("demo_game/client/") and within(name, "pyglet", "rich", "click"):
+            yield f"the client imports {name}, which belongs to a front end"
         if name.startswith("failover.") and (name.count(".") > 1 or name.split(".")[1] not in failover.__all__):
             yield f"the game imports {name}, which is not public"
         if path.startswith("demo_game/rules/") and within(name, "failover", "pyglet", "trio"):

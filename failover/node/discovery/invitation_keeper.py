@@ -1,0 +1,133 @@
+"""Opens short codes, and keeps one open for as long as the application wants players to join."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+import trio
+
+from failover.errors import FailoverError, PortInUse, Unreachable
+from failover.net.tickets import Ticket
+from failover.node.discovery import short_codes
+from failover.node.discovery.relay_link import RelayLink
+from failover.node.discovery.shared_codes import Invitation, SharedCodes
+from failover.node.discovery.short_codes import CODE_MAX_S, INVITE_GRACE_S, USES_MAX
+from failover.node.runtime.context import NodeContext
+from failover.node.runtime.trio_tools import ki_protected
+
+log = logging.getLogger("failover")
+
+POLL_S = 0.25
+
+
+@ki_protected
+class InvitationKeeper:
+    """Implements `Member.short_code` and `Member.keep_invitation`.
+
+    A code outlives the member that opened it, and that member may be gone when the application closes the
+    invitation. Every member therefore remembers the invites that it saw while the invitation was open, and closes
+    them itself. A code that the application opens afterward is left alone.
+
+    Args:
+        open_invite: A callback that takes the uses, the lifetime and a secret, and returns a new invite's ticket.
+        close_invite: A callback that closes the invite with the given id.
+        is_host: A callback that returns whether this member is the host.
+    """
+
+    def __init__(
+        self,
+        context: NodeContext,
+        codes: SharedCodes,
+        relay: RelayLink,
+        *,
+        open_invite: Callable[[int, float, bytes | None], Awaitable[str]],
+        close_invite: Callable[[bytes], Awaitable[object]],
+        is_host: Callable[[], bool],
+    ) -> None:
+        self._context, self._codes, self._relay = context, codes, relay
+        self._open_invite, self._close_invite, self._is_host = open_invite, close_invite, is_host
+        self._is_started = self._is_open = self._is_hidden = False
+        self._title = ""
+        self._kept: set[bytes] = set()
+        """The ids of the invites to close when the application closes the invitation."""
+        self._fallback: tuple[Invitation, bytes] | None = None
+        """A ticket without a code and the id of its invite, if this member could not open a code."""
+        self._renew_fallback_at = -math.inf
+
+    @property
+    def invitation(self) -> Invitation | None:
+        """See `Member.invitation`. Any thread may read this property."""
+        fallback = self._fallback
+        return self._codes.invitation or (fallback[0] if fallback is not None else None)
+
+    async def open_code(self, uses: int, valid_s: float, listed: str, *, may_fall_back: bool = False) -> str:
+        """See `Member.short_code`. With `may_fall_back`, a socket error leaves a ticket without a code."""
+        title = short_codes.check(uses, valid_s, listed)
+        await short_codes.preload(self._context.surroundings)
+        async with self._relay.reserve_slot() as secret:
+            text = await self._open_invite(uses, valid_s + INVITE_GRACE_S, secret)
+            self._context.lifecycle.check_open()
+            ticket = Ticket.parse(text)
+            try:
+                return self._codes.open(ticket, uses, valid_s, title)
+            except (PortInUse, Unreachable) as error:
+                if not may_fall_back:
+                    raise
+                log.warning("cannot open a short code, so players must join with the ticket: %s", error)
+                self._fallback = Invitation("", text, "", str(error)), ticket.invite_id
+                self._renew_fallback_at = trio.current_time() + valid_s
+                self._kept.add(ticket.invite_id)
+                return ""
+
+    def keep(self, is_open: bool, listed: str, is_hidden: bool) -> None:
+        """See `Member.keep_invitation`."""
+        self._title = short_codes.sanitize_title(listed) if listed else ""
+        self._is_open, self._is_hidden = is_open, is_hidden
+        if is_open and not self._is_started:
+            self._is_started = True
+            self._context.nursery.start_soon(self._run)
+
+    async def _run(self) -> None:
+        lifecycle = self._context.lifecycle
+        while not lifecycle.is_over.is_set():
+            with suppress(FailoverError):  # for example, the host has changed; the next round tries again
+                await (self._keep_open() if self._is_open else self._close())
+            with trio.move_on_after(POLL_S):
+                # Open the first code as soon as this member becomes the host, because a player is waiting for it.
+                if self._is_open and self.invitation is None:
+                    await lifecycle.changed.park()
+                else:
+                    await trio.sleep_forever()
+
+    async def _keep_open(self) -> None:
+        self._remember_invites()
+        if self._fallback is not None:
+            is_revoked = self._fallback[1] not in self._kept
+            if is_revoked or trio.current_time() >= self._renew_fallback_at:
+                self._fallback = None
+        if not self._is_host():
+            return
+        if self.invitation is None:
+            await self.open_code(USES_MAX, CODE_MAX_S, self._title, may_fall_back=True)
+            self._remember_invites()
+        # A code that was opened without a title is a secret, and stays unlisted.
+        if self._title and self._codes.is_listable:
+            self._codes.relist(None if self._is_hidden else self._title)
+
+    def _remember_invites(self) -> None:
+        """Add the invites that have an open code, and forget those that have been closed or used up."""
+        self._kept.update(each.invite for each in self._codes.open_invites())
+        cluster_info = self._context.replica.cluster_info
+        invites = cluster_info.invites.values() if cluster_info is not None else ()
+        self._kept &= {each.invite for each in invites if each.uses > 0}
+
+    async def _close(self) -> None:
+        self._fallback = None
+        for invite in self._kept:
+            self._codes.close_code_of(invite)
+        for invite in sorted(self._kept):
+            await self._close_invite(invite)
+            self._kept.remove(invite)
