@@ -2,9 +2,10 @@
 
     rules/       map generation, dice rolls, moves and bots
     table/       the lobby and game state, and the state machine that failover replicates
-    play/        the player, host and witness processes, and the recording of their games
     replay/      the replay file format, its verification and its transcript
-    terminal/    the text interface
+    play/        the host's server function, the players' choices, and the recording of their games
+    client/      a player's connection to a game, which every front end uses
+    terminal/    the text interface, and the automatic player without an interface
     window/      the graphical interface
     showcase/    a demonstration that runs local players and repeatedly takes their host down
     cli/         the `demo-game` commands

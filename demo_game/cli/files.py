@@ -8,8 +8,8 @@ from pathlib import Path
 
 import click
 
+from demo_game.client.config import SessionConfig
 from demo_game.play.home_folder import new_data_folder
-from demo_game.play.session import SessionConfig
 from demo_game.replay.replay import BadReplay, Replay, load_untrusted
 from demo_game.replay.verify import Verification, compare
 from demo_game.replay.verify import verify as finding_of
@@ -104,7 +104,7 @@ def _show(game: Replay, file: Path, speed: float, *, headless: bool) -> None:
     """Play the replay in a window if possible, otherwise as a terminal animation or a transcript."""
     if not headless and start.has_display() and sys.stdout.isatty():
         template = SessionConfig("Player", new_data_folder())
-        start.show(start.DisplayOptions(), start.LaunchOptions(replay=file), lambda: (template, ()), None)
+        start.show(start.DisplayOptions(), start.LaunchOptions(replay=file), lambda: template, None)
     elif headless or not sys.stdout.isatty():
         showing.as_lines(game)
     else:

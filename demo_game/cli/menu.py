@@ -13,8 +13,7 @@ from demo_game.cli import options as cli_options
 from demo_game.window import start
 
 if TYPE_CHECKING:
-    from demo_game.play.session import SessionConfig
-    from demo_game.table.commands import Command
+    from demo_game.client.config import SessionConfig
 
 
 @click.command(cls=cli_options.Sectioned, short_help="Open the main menu (the default command).")
@@ -38,12 +37,8 @@ def menu(**options: Any) -> None:
     )
 
 
-def _table(options: dict[str, Any]) -> tuple[SessionConfig, tuple[Command, ...]]:
-    """Return the session settings and lobby setup commands for a game started from the menu.
-
-    Each game gets a new data folder. There are never any setup commands, because the player sets up the lobby in
-    the window.
-    """
+def _table(options: dict[str, Any]) -> SessionConfig:
+    """Return the settings for a game that is started from the menu."""
     from demo_game.cli import table as cli_table  # noqa: PLC0415 - see above
 
-    return cli_table.session_config(options, cli_table.open_journal(options["report"])), ()
+    return cli_table.session_config(options, cli_table.open_journal(options["report"]))

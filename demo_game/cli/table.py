@@ -5,15 +5,15 @@ from __future__ import annotations
 import errno
 import os
 import sys
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
-import trio
 
 from demo_game.cli import options as cli_options
-from demo_game.play import session
+from demo_game.client.config import SessionConfig, lobby_setup_commands
 from demo_game.play.home_folder import has_game, latest_game, new_data_folder
 from demo_game.play.host_function import Pace
 from demo_game.play.journal import Journal
@@ -21,7 +21,7 @@ from demo_game.play.player import Player
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES
 from demo_game.table.commands import Command
-from demo_game.terminal import console
+from demo_game.terminal import console, session
 from demo_game.window import start
 
 
@@ -94,42 +94,28 @@ def run_session(
     setup_commands = _lobby_setup(options) if create else ()
 
     with open_journal(options["report"]) as journal:
-        config = session_config(options, journal, ticket=ticket, create=create)
-        has_window = not options["headless"] and not options["terminal"] and start.has_display()
-        if alone and not has_window:  # a window decides for each game, because it can host one afterward
-            config = config.without_internet()
-        if options["headless"]:
-            # With `--report -`, the JSON journal goes to standard output, so do not print the ticket there.
-            prints_invitation = not alone and str(options["report"]) != "-"
-            trio.run(
-                session.headless,
-                config,
-                partial(_player, options),
-                setup_commands,
-                _print_line if prints_invitation else None,
-            )
-        elif has_window:
+        config = replace(
+            session_config(options, journal), ticket=ticket, create=create, setup_commands=setup_commands
+        )
+        if not options["headless"] and not options["terminal"] and start.has_display():
+            # A window decides for each game whether it is solo, because it can host another one afterward.
             auto = config.data if config.plays is not None else None
             first = start.LaunchOptions(create and not alone, alone, ticket, data=options["data"], auto=auto)
-            start.show(
-                cli_options.window_settings(options),
-                first,
-                lambda: (config, setup_commands),
-                cli_options.given_name(),
-            )
+            start.show(cli_options.window_settings(options), first, lambda: config, cli_options.given_name())
+            return
+        config = config.as_solo() if alone else config
+        if options["headless"]:
+            # With `--report -`, standard output carries the JSON journal, and must have no other lines.
+            session.play_headless(config, (lambda line: None) if str(options["report"]) == "-" else _print_line)
         else:
-            trio.run(partial(console.play_in_terminal, config, setup_commands, solo=alone))
+            console.play_in_terminal(config)
 
 
-def session_config(
-    options: dict[str, Any], journal: Journal, *, ticket: str | None = None, create: bool = False
-) -> session.SessionConfig:
+def session_config(options: dict[str, Any], journal: Journal) -> SessionConfig:
     """Build the session settings from the command-line options."""
-    return session.SessionConfig(
+    return SessionConfig(
         name=options["name"],
         data=latest_game(options["data"]) if options["data"] else new_data_folder(),
-        ticket=ticket,
-        create=create,
         port=options["port"],
         bind=options["bind"],
         addresses=options["addresses"],
@@ -137,7 +123,7 @@ def session_config(
         map_port=options["map_port"],
         pace=Pace(bot_delay_ms=int(options.get("bot_delay", 0.7) * 1_000)),
         journal=journal,
-        plays=partial(_player, options) if options.get("auto") else None,
+        plays=partial(_player, options) if options.get("auto") or options["headless"] else None,
         save_replay=options["save_replay"],
     )
 
@@ -176,7 +162,7 @@ def _lobby_setup(options: dict[str, Any]) -> tuple[Command, ...]:
         raise click.UsageError(f"--turn must be at least 10 seconds, or 0 for no turn timer, got {turn_s}")
     size = [each.name for each in SIZES].index(options["size"])
     skill = Skill[options["bot_skill"].upper()]
-    return session.lobby_setup_commands(players, size, turn_s, options["rounds"], (skill,) * bots)
+    return lobby_setup_commands(players, size, turn_s, options["rounds"], (skill,) * bots)
 
 
 def open_journal(path: Path | None) -> Journal:

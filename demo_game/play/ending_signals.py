@@ -6,6 +6,8 @@ import ctypes
 import signal
 import sys
 import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import cache
 
 _CTRL_CLOSE_EVENT = 2
@@ -18,6 +20,22 @@ def shutdown_signals() -> list[signal.Signals]:
     names = ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
     found = [getattr(signal, name) for name in names if hasattr(signal, name)]
     return [each for each in found if each.name != "SIGHUP" or signal.getsignal(each) is not signal.SIG_IGN]
+
+
+@contextmanager
+def handling_shutdown_signals(end: Callable[[], None]) -> Iterator[None]:
+    """Call `end` on a shutdown signal during the block. The same signal a second time ends the process at once."""
+
+    def handler(number: int, frame: object) -> None:
+        signal.signal(number, signal.SIG_DFL)
+        end()
+
+    previous = {number: signal.signal(number, handler) for number in shutdown_signals()}
+    try:
+        yield
+    finally:
+        for number, each in previous.items():
+            signal.signal(number, each)
 
 
 @cache  # installs the handler once, and keeps it alive

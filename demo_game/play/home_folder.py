@@ -65,9 +65,10 @@ def _modified_ns(storage: Path) -> int:
     return max(times)
 
 
-def remove_game(folder: Path) -> None:
-    """Delete the storage files of a game that cannot be resumed. Also delete `folder` if it is then empty."""
+def remove_game(folder: Path, *, keeps_folder: bool = False) -> None:
+    """Delete the storage files of a game that cannot be resumed. By default, also delete the empty folder."""
     with suppress(OSError):  # another program may have the files open; leave them in that case
         for name in _SQLITE_SUFFIXES:
             (folder / f"{STORAGE}{name}").unlink(missing_ok=True)
-        folder.rmdir()
+        if not keeps_folder:
+            folder.rmdir()

@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import failover
 
 CAUSE_VERBS = {"handed over": "handed over", "crashed": "crashed", "silent": "timed out"}
 """Maps the cause of a host migration to a verb for display, such as "timed out" in "Ada timed out".
@@ -10,14 +14,28 @@ CAUSE_VERBS = {"handed over": "handed over", "crashed": "crashed", "silent": "ti
 The keys are the values of `failover.HostChanged.cause`.
 """
 
-WHY_WAIT = "The game cannot resume without them, because they may have moves that this computer lacks."
+WHY_WAIT = "The game cannot resume yet, because the missing players may have moves that this computer lacks."
 """Explains to a player who opens a saved game why it does not start."""
+
+NO_REROLL = "No dice were rerolled."
+"""Tells the players that a host migration has changed no roll, past or upcoming."""
 
 NOT_SPLIT = "The game is no longer split."
 
 
-def list_missing(names: Sequence[str]) -> str:
-    """Join the names from `failover.QuorumLost.missing`, as in "Ada, Ben and Cyn"."""
-    if len(names) < 2:
-        return names[0] if names else "the others"
-    return f"{', '.join(names[:-1])} and {names[-1]}"
+def list_names(names: Sequence[str], conjunction: str = "and") -> str:
+    """Join names into a phrase, such as "Ada, Ben and Cyn"."""
+    return f"{', '.join(names[:-1])} {conjunction} {names[-1]}" if len(names) > 1 else "".join(names)
+
+
+def players_needed(lost: failover.QuorumLost) -> int:
+    """Return how many of the missing voters must reconnect for the game to continue."""
+    return max(1, lost.voters // 2 + 1 - lost.reachable)
+
+
+def awaited_players(lost: failover.QuorumLost) -> str:
+    """Return who must reconnect, as in "{} or {}", with a placeholder for each name in `lost.missing`."""
+    needed, names = players_needed(lost), ["{}"] * len(lost.missing)
+    if needed >= len(names):
+        return list_names(names) or "the others"
+    return list_names(names, "or") if needed == 1 else f"any {needed} of {list_names(names)}"

@@ -1,8 +1,4 @@
-"""An automatic player that takes a seat, gets ready, plays like a bot and then requests a rematch.
-
-`next_request` chooses each request from the current game state, and has no side effects. `play` sends the requests
-in a loop, and writes each reply to the journal before it continues.
-"""
+"""A player's share of the random seed, and the choice of the commands that are sent without their input."""
 
 from __future__ import annotations
 
@@ -11,25 +7,16 @@ import secrets
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-import trio
-
-import failover
 from demo_game.play.host_function import bot_move
-from demo_game.play.journal import Journal
 from demo_game.rules import luck, rules
 from demo_game.rules.bots import Skill
 from demo_game.table.commands import (
-    Accepted,
-    Back,
     Command,
     Join,
-    Order,
     Ready,
     Rematch,
     Reveal,
     Start,
-    decode_reply_untrusted,
-    encode_order,
 )
 from demo_game.table.table import Phase, Seat, Standing, Table
 
@@ -112,20 +99,33 @@ def _first_seat(table: Table, nonce: bytes) -> int:
     return rules.seating(luck.seed_of([nonce], table.game + 1), len(table.seats))[0]
 
 
-def next_request(table: Table, player: Player) -> Command | None:
-    """Return the automatic player's next command, or None if there is nothing to do."""
+def seat_request(table: Table, player: Player) -> Command | None:
+    """Return the command that any player sends without deciding to, or None if none is due.
+
+    Such a command takes a free seat, reclaims the player's seat, or reveals the player's nonce.
+    """
     place = table.seat_of(player.member, player.number)
     if place < 0:
-        return Join(player.name) if table.phase is Phase.LOBBY else None
+        has_room = table.phase is Phase.LOBBY and len(table.seats) < table.options.players
+        return Join(player.name) if has_room else None
     seat = table.seats[place]
     if seat.away_ms or seat.standing is Standing.LEFT:
         return Join(player.name)
+    nonce = player.nonce(table) if table.phase is Phase.REVEAL and not seat.nonce else None
+    return Reveal(nonce) if nonce is not None else None
+
+
+def next_request(table: Table, player: Player) -> Command | None:
+    """Return an automatic player's next command, or None if there is nothing to do."""
+    place, command = table.seat_of(player.member, player.number), seat_request(table, player)
+    if command is not None or place < 0:
+        return command
+    seat = table.seats[place]
     match table.phase:
         case Phase.LOBBY:
             return _in_lobby(table, seat, player)
         case Phase.REVEAL:
-            nonce = player.nonce(table)
-            return Reveal(nonce) if nonce and not seat.nonce else None
+            return None
         case Phase.PLAY:
             mine = table.position is not None and table.position.seat == place
             return bot_move(table, player.skill) if mine and seat.standing is Standing.PLAYING else None
@@ -144,72 +144,3 @@ def _in_lobby(table: Table, seat: Seat, player: Player) -> Command | None:
     full = len(table.seats) >= table.options.players
     waited_for = [s for s in table.seats if s.is_person and not s.nonce_hash and not s.away_ms]
     return Start() if full and not waited_for else None
-
-
-async def play(member: failover.Member, player: Player, journal: Journal) -> None:
-    """Play automatically until canceled.
-
-    A request that is in flight at cancellation may still be applied, although the journal has no reply for it.
-    """
-    journal.write("player", member=player.member.hex(), name=player.name)
-    # Each request carries a serial number that makes the request unique. Start counting at a random value, so that
-    # a restarted process does not reuse earlier serial numbers.
-    serial = secrets.randbits(48)
-    replied_at = trio.current_time()
-    while True:
-        table = _table(member)
-        command = next_request(table, player)
-        idle_s = trio.current_time() - replied_at
-        if command is None and player.heartbeat_s and idle_s >= player.heartbeat_s:
-            seated = table.seat_of(player.member, player.number) >= 0
-            command = Back(b"") if seated else None
-        if command is None:
-            await trio.sleep(min(player.pace_s, player.heartbeat_s or 0.05))
-            continue
-        if not isinstance(command, Back):
-            await trio.sleep(player.pause_s(command))
-            if next_request(_table(member), player) != command:
-                continue  # the game state changed during the delay, so choose the command again
-        serial += 1
-        accepted = await send_order(member, Order(command, player.number, serial), journal)
-        replied_at = trio.current_time()
-        if accepted:
-            await _until_changed(member, table, player.pace_s)
-        else:
-            await trio.sleep(player.pace_s)
-
-
-async def send_order(member: failover.Member, order: Order, journal: Journal) -> bool:
-    """Send an order (a player's command) to the host, and return True if it was accepted.
-
-    The reply is written to the journal. If the host fails while the request is in flight, the next host replies
-    instead.
-
-    The caller may safely resend a move whose outcome is unknown. Each move states the point in the game at which
-    it applies, so the state machine refuses a duplicate.
-    """
-    body = encode_order(order)
-    try:
-        reply = await member.request(body)
-    except (failover.OutcomeUnknown, failover.Refused, failover.NotHost) as error:
-        journal.write("unanswered", serial=order.serial, order=body.hex(), error=str(error))
-        return False
-    journal.write("answer", serial=order.serial, order=body.hex(), reply=reply.hex())
-    return isinstance(decode_reply_untrusted(reply), Accepted)
-
-
-async def _until_changed(member: failover.Member, table: Table, at_most_s: float) -> None:
-    """Wait up to `at_most_s` seconds for this member's game state to differ from `table`.
-
-    Call this after a request was accepted. The host's reply can arrive before this member has applied the request,
-    so the local state might still be out of date.
-    """
-    with trio.move_on_after(at_most_s):
-        while member.state is table:  # noqa: ASYNC110 - no event signals a new view
-            await trio.sleep(0.002)
-
-
-def _table(member: failover.Member) -> Table:
-    table = member.state
-    assert isinstance(table, Table)
-    return table

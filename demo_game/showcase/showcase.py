@@ -17,6 +17,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from demo_game.play.host_change_text import NO_REROLL
 from demo_game.showcase.display import Display, TextDisplay
 from demo_game.showcase.figures import Departure, Failover, Figures
 from demo_game.showcase.players import START_S_MAX, Area, Players, ShowcaseFailed, Speed
@@ -241,7 +242,7 @@ def _replace_host(
     survived_ms = round(players.wait_for(gap, _MIGRATION_S_MAX, timeout_message, display.show), 1)
     target, _ = players.wait_for(players.host, _MIGRATION_S_MAX, timeout_message, display.show)
     figures.failovers.append(Failover(departure, old, target, survived_ms))
-    display.announce(f"{old} {departure.verb}. {target} is now the host ({survived_ms:.0f} ms). Same dice.")
+    display.announce(f"{old} {departure.verb}. {target} is now the host ({survived_ms:.0f} ms). {NO_REROLL}")
     if show.windows:
         players.pause(_BANNER_READY_S, display.show)
         display.take_screenshot("banner")

@@ -35,7 +35,8 @@ _BODY = struct.Struct(">cQ16s")
 class Agreement(Observer):
     """Collects every member's hash of the game state, and counts the members that agree with this one.
 
-    Several methods take the current time as `now`. Use the same clock for all of those calls.
+    Several methods take the current time as `now`. Use the same clock for all of those calls. The summaries
+    can be read from any thread.
     """
 
     def __init__(self) -> None:
@@ -48,10 +49,7 @@ class Agreement(Observer):
             self.record(entry.context.index, digest_of(entry.after))
 
     def record(self, index: int, digest: bytes) -> None:
-        """Record this member's state digest at a log index.
-
-        This method may be called from a different thread than the other methods.
-        """
+        """Record this member's state digest at a log index."""
         self._own.append((index, digest))
 
     def outgoing_message(self) -> bytes | None:
@@ -76,7 +74,7 @@ class Agreement(Observer):
         own = dict(tuple(self._own))
         if not own:
             return "", 0, 0
-        recent = [(index, digest) for at, index, digest in self._others.values() if now - at <= FRESH_S]
+        recent = [(index, digest) for at, index, digest in tuple(self._others.values()) if now - at <= FRESH_S]
         comparable = [index for index, _ in recent if index in own]
         index = max(comparable, default=max(own))
         compared = [digest for other, digest in recent if other in own]

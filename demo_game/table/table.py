@@ -71,7 +71,8 @@ class LineKind(IntEnum):
 
 _DISPLAY_WORDING: Final[dict[LineKind, tuple[tuple[str, str], ...]]] = {
     LineKind.HOST: (
-        (r"(.+) hosts now\.( Same dice\.|)", r"\1 is now the host.\2"),
+        (r"(.+) hosts now\. Same dice\.", r"\1 is now the host. No dice were rerolled."),
+        (r"(.+) hosts now\.", r"\1 is now the host."),
         (r"(.+) hosts again\.", r"\1 is the host again."),
     ),
     LineKind.STORY: (

@@ -103,7 +103,7 @@ def render(scene: Scene, width: int = 80, height: int = 24) -> Text:
         board[0] = Text(set_cell_size(needed, board_width), _style(AMBER, bold=True))
     above = max(0, (rows - 2 - len(board)) // 2)
     left = [Text()] * above + board
-    lines = [_header(scene, width)]
+    lines = [top_line(scene, width)]
     for row in range(rows - 2):
         line = left[row].copy() if row < len(left) else Text()
         lines.append(_joined(line, side[row] if row < len(side) else Text(), width - side_width))
@@ -221,7 +221,7 @@ def _lobby(table: Table) -> list[Text]:
 # --- header and side panel -----------------------------------------------------------
 
 
-def _header(scene: Scene, width: int) -> Text:
+def top_line(scene: Scene, width: int) -> Text:
     """Return the top line: the banner if there is one, otherwise the current player and the turn timer bar."""
     if scene.banner:
         style = Style(color=hex_code(BACKGROUND), bgcolor=hex_code(_TONES[scene.tone]), bold=True)

@@ -1,133 +1,50 @@
 """Interactive play in a terminal. The `help` command prints the rest of this docstring.
 
 Commands: ready, start, B3xC1 or b3 c1 (attack), end, say TEXT, bot hard, map small, turn 60, rounds 20, players 4,
-surrender, rematch, code (show the code for joining), alone (continue without missing players),
-rejoin (after a split, give up this game and join the other), quit
+kick NAME, sit (take a seat after a kick), surrender, rematch, code (show the code for joining),
+alone (continue without missing players), rejoin (after a split, give up this game and join the other), quit
 """
 
 from __future__ import annotations
 
-import secrets
+import math
 import sys
+import threading
+import time
 from collections import deque
-from collections.abc import Callable
+from contextlib import suppress
 
-import trio
 from rich.console import Console
 
 import failover
-from demo_game.play.host_change_text import CAUSE_VERBS, WHY_WAIT, list_missing
-from demo_game.play.network_text import WITH_OPTION, CrashWarning, code_reach
-from demo_game.play.player import Player
-from demo_game.play.session import (
-    INVITE_USES,
-    STATUS_POLL_INTERVAL_S,
-    SessionConfig,
-    close_lobby_codes,
-    run_member,
-    run_until_signal,
-    set_up_lobby,
-    table_of,
-)
-from demo_game.play.split import Split
+from demo_game.client.client import Client
+from demo_game.client.config import SessionConfig
+from demo_game.client.error_text import one_line
+from demo_game.client.host_changes import HostChange
+from demo_game.play.host_change_text import WHY_WAIT, awaited_players
+from demo_game.play.network_text import WITH_OPTION, code_reach
 from demo_game.portability import stdin_is_terminal
-from demo_game.rules import rules
-from demo_game.rules.bots import Skill
-from demo_game.rules.land import SIZES
-from demo_game.table.agreement import Agreement
-from demo_game.table.commands import (
-    AddBot,
-    Attack,
-    Back,
-    Chat,
-    Command,
-    EndTurn,
-    Join,
-    Option,
-    Order,
-    Refused,
-    Rematch,
-    Reveal,
-    SetOption,
-    Start,
-    Surrender,
-    decode_reply_untrusted,
-    encode_order,
-)
-from demo_game.table.table import Phase, Table
-from demo_game.terminal.board_text import Scene, render
+from demo_game.table.commands import Back
+from demo_game.table.table import Phase
+from demo_game.terminal.board_text import Scene, render, top_line
+from demo_game.terminal.session import run_client
+from demo_game.terminal.typed_commands import parse_command
 
 LINES_KEPT = 2
-TICK_S = 0.1
-"""Seconds between checks for changes to the game state."""
+BANNER_S = 6.0
+BOARD_SIZE_MIN = 80, 20
+_SAVE_CURSOR_AND_GO_HOME, _RESTORE_CURSOR = "\x1b7\x1b[H", "\x1b8"
 
 HELP = __doc__.split("\n\n", 1)[1]
 HOW_TO_REJOIN = "  Keep playing, or type  rejoin  to give up this game and join theirs."
-_OPTIONS = {"players": Option.PLAYERS, "turn": Option.TURN, "rounds": Option.ROUNDS}
-_PLAIN: dict[str, Callable[[], Command]] = {"start": Start, "surrender": Surrender, "rematch": Rematch}
+HOW_TO_SIT = "  You are spectating. Type  sit  to take a seat again."
 
 
-def parse_command(line: str, table: Table, player: Player) -> Command:
-    """Parse a line typed by the player into a game command.
-
-    Raises ValueError, with a message for the player, if the line is not a valid command.
-    """
-    word, _, rest = line.strip().partition(" ")
-    word = word.lower()
-    if word == "say":
-        return Chat(rest)
-    if word == "ready":
-        return player.ready(table)
-    if word in _PLAIN and not rest:
-        return _PLAIN[word]()
-    if word == "bot":
-        return AddBot(
-            Skill[rest.strip().upper() or "MEDIUM"] if rest.strip().upper() in _skills() else Skill.MEDIUM
-        )
-    if word == "map":
-        names = [size.name for size in SIZES]
-        return SetOption(Option.MAP, names.index(rest.strip()) if rest.strip() in names else 1)
-    if word in _OPTIONS and rest.strip().isdecimal():
-        return SetOption(_OPTIONS[word], min(0xFFFF, int(rest)))
-    return _move_of(line, table)
-
-
-def _skills() -> list[str]:
-    return [skill.name for skill in Skill]
-
-
-def _move_of(line: str, table: Table) -> Command:
-    text = line.strip().lower()
-    if text != "end":
-        text = "x".join(text.replace("x", " ").upper().split())
-    try:
-        move = rules.parse_move(text)
-    except ValueError:
-        raise ValueError(f"Unknown command {line.strip()[:20]!r}. Type help for a list of commands.") from None
-    if isinstance(move, rules.Attack):
-        return Attack(table.turn, table.step, move.source, move.target)
-    return EndTurn(table.turn, table.step)
-
-
-async def play_in_terminal(config: SessionConfig, setup_commands: tuple[Command, ...], *, solo: bool) -> None:
+def play_in_terminal(config: SessionConfig) -> None:
     """Host or join a game and play it in the terminal until `quit`, end of input or a shutdown signal."""
-
-    seat = _TerminalPlayer(Console(highlight=False), setup_commands, solo=solo)
-
-    async def read_commands(scope: trio.CancelScope) -> None:
-        await seat.accepts_commands.wait()
-        await seat.read_commands()
-        scope.cancel()
-
-    async def work() -> None:
-        async with trio.open_nursery() as nursery:
-            # One reader serves the whole session. Canceling it when the member is reopened would abandon a thread
-            # that still waits on standard input, and that thread would swallow the next line.
-            nursery.start_soon(read_commands, nursery.cancel_scope)
-            await run_member(config, seat.start, seat.on_event, seat.notify)
-            nursery.cancel_scope.cancel()
-
-    await run_until_signal(work)
+    terminal = Terminal(Console(highlight=False))
+    threading.Thread(target=terminal.read_input, name="hexhold input", daemon=True).start()
+    run_client(config, terminal.step, terminal.notify)
 
 
 def invitation_with(ticket: str) -> str:
@@ -145,278 +62,169 @@ def code_lines(code: str, relay: failover.RelayStatus | None) -> tuple[str, str]
     return f"Players {where} can join with the code:  {code}", f"  {code_reach(relay, WITH_OPTION)}"
 
 
-def _read_line() -> str:
-    """Read a line from standard input.
+class Terminal:
+    """Shows a client's game as text, and passes typed commands to the client."""
 
-    Returns "" at the end of the input, or if standard input cannot be read, as under `nohup`.
-    """
-    try:
-        return sys.stdin.readline()
-    except OSError:
-        return ""
-
-
-async def _next_line() -> str:
-    return await trio.to_thread.run_sync(_read_line, abandon_on_cancel=True)
-
-
-def _visible_state(table: Table) -> object:
-    """Return the parts of the game state that are compared to decide whether to redraw.
-
-    The turn timer is left out on purpose, so that timer updates do not cause redraws.
-    """
-    return table.turn, table.step, table.seats, table.host, table.lines
-
-
-class _TerminalPlayer:
-    """The terminal interface for one human player. It outlives the member, which `start` sets and replaces."""
-
-    member: failover.Member
-    player: Player
-    agreement: Agreement
-
-    def __init__(self, console: Console, setup_commands: tuple[Command, ...], *, solo: bool) -> None:
-        self.console, self._setup_commands, self._solo = console, setup_commands, solo
-        self._secret = secrets.token_bytes(32)
-        self._split = Split()
-        self._host_name = ""
-        self.banner = ""
-        self.invitation = ""
-        """The joining instructions, shown below the board while the table is in the lobby."""
-        self._code, self._code_lines = "", ("", "")
-        """The short code that was last shown, and the lines that state the code and where it works."""
-        self._warning = CrashWarning()
+    def __init__(self, console: Console) -> None:
+        self._console = console
+        self.typed: deque[str] = deque()
+        """The lines that have been read but not handled yet."""
         self._messages: deque[str] = deque(maxlen=LINES_KEPT)
-        self._has_caught_up = False
-        self._quorum_notice = ""
-        """While there is no quorum, the names of the missing players and the player's choices. Otherwise ""."""
-        self.accepts_commands = trio.Event()
-        """Set once the game is ready, or once it is known that the game cannot resume without other players.
+        self._status: list[str] = []
+        self._shown: object = None
+        self._announced: HostChange | None = None
+        self._timer_due_at = math.inf
+        """When to repaint the turn timer. This is infinite while the top line may have scrolled off the screen."""
 
-        It is replaced by an unset event while this player moves to another copy of the game.
+    def read_input(self) -> None:
+        """Read standard input until it ends, which counts as `quit`.
+
+        The exception is input that is empty from the start, as in a service, in a container or under `nohup`.
         """
+        is_interactive = stdin_is_terminal()
+        with suppress(OSError):  # `nohup` makes standard input unreadable
+            while line := sys.stdin.readline():
+                is_interactive = True
+                self.typed.append(line.removeprefix("\ufeff"))
+        if is_interactive:
+            self.typed.append("quit")
 
-    def start(
-        self, member: failover.Member, config: SessionConfig, agreement: Agreement, nursery: trio.Nursery
-    ) -> None:
-        """Start playing with a newly opened member."""
-        self.member, self.agreement = member, agreement
-        self.player = Player(member.id, config.name, secret=self._secret)
-        self.banner = self.invitation = self._quorum_notice = self._host_name = ""
-        self._warning, self._has_caught_up = CrashWarning(), False
-        nursery.start_soon(self.run, config)
-
-    async def run(self, config: SessionConfig) -> None:
-        """Wait for the game state, invite other players if this session hosts, and keep the board up to date."""
-        # Wait until this member has caught up with the host. Otherwise a returning player would start from an
-        # empty game state.
-        await self.member.read_barrier()
-        self._has_caught_up = True
-        if config.create and not self._solo:
-            self.invitation = invitation_with(await self.member.invite(uses=INVITE_USES))
-            self.notify(self.invitation)
-            await self.show_short_code()
-        async with trio.open_nursery() as nursery:
-            if config.create:
-                nursery.start_soon(set_up_lobby, self.member, self._setup_commands, config.journal)
-            nursery.start_soon(close_lobby_codes, self.member)
-            nursery.start_soon(self.watch_network)
-            self.accepts_commands.set()
-            await self.poll_table(self._solo)
-
-    async def show_short_code(self) -> None:
-        """Print the game's short code, and create one first if the game has none.
-
-        If no code can be created, print the error instead. Players can still join with the ticket.
-        """
-        invitation = self.member.invitation
-        try:
-            code = invitation.code if invitation else await self.member.short_code(uses=INVITE_USES)
-        except (failover.OutcomeUnknown, failover.PortInUse, failover.Unreachable) as error:
-            self.notify(f"  Could not create a code: {error}")
-            return
-        self._code, self._code_lines = code, code_lines(code, self.member.status().relay)
-        for line in self._code_lines:
-            self.notify(line)
-
-    async def watch_network(self) -> None:
-        """Announce changes in where the open code works, and warn if one crash would pause the game."""
-        while True:
-            await trio.sleep(STATUS_POLL_INTERVAL_S)
-            status, invitation = self.member.status(), self.member.invitation
-            is_open = invitation is not None and invitation.code == self._code
-            if is_open and code_lines(self._code, status.relay) != self._code_lines:
-                await self.show_short_code()
-            if self._warning.update(status, trio.current_time()):
-                self._print(f"Warning: {self._warning.text}")
+    def step(self, client: Client) -> bool:
+        """Update the screen, and handle the next typed line if it is due. Return False if that line is `quit`."""
+        self._update_screen(client)
+        # Lines are handled one at a time, so that a script's commands take effect in order. Without a quorum, a
+        # request stays in flight, but the player must still be able to type `alone`.
+        is_due = client.is_idle or client.host_changes.quorum is not None
+        if self.typed and self.typed[0].strip().lower() == "quit":
+            return not is_due and client.pending is not None
+        if self.typed and is_due:
+            self._handle(client, self.typed.popleft())
+        return True
 
     def notify(self, text: str) -> None:
         """Print a message, and keep it visible below the board on later redraws."""
-        if text != self.invitation:
-            self._messages.append(text)
+        self._messages.append(text)
         self._print(text)
 
+    # --- output ---
+
     def _print(self, text: str) -> None:
-        self.console.print(text, markup=False, soft_wrap=True)
+        self._console.print(text, markup=False, emoji=False, soft_wrap=True)
+        self._timer_due_at = math.inf
 
-    async def send(self, command: Command) -> bool:
-        """Send a command to the host, and return True if the command was accepted.
+    def _update_screen(self, client: Client) -> None:
+        before, self._status = self._status, _status_lines(client)
+        for line in self._status:
+            if line not in before and line not in self._messages:
+                self._print(line)
+        # A notice about a lasting condition is shown among the status lines instead, for as long as it holds.
+        self._messages = deque((each for each in self._messages if each not in self._status), LINES_KEPT)
+        table, changes = client.table, client.host_changes
+        change = changes.recent[-1] if changes.recent and not changes.is_pending else None
+        if not client.is_known or client.is_rejoining or (client.config.solo and table.position is None):
+            return  # there is nothing to show yet, or a solo game is about to start by itself
+        # The turn timer is left out, because a redraw erases the line that the player is typing.
+        visible = table.turn, table.step, table.options, table.seats, table.host, table.lines, change
+        if visible != self._shown:
+            is_new = change is not None and change is not self._announced
+            self._shown, self._announced = visible, change
+            self._draw(client, changes.announcement(changes.recent[-1], table).text if is_new else "")
+        elif time.perf_counter() >= self._timer_due_at and table.enforced_limit_ms:
+            self._repaint_timer(client)
 
-        If the command is refused or cannot be completed, the reason is shown to the player.
-        """
-        body = encode_order(Order(command, self.player.number, secrets.randbits(48)))
-        try:
-            reply = decode_reply_untrusted(await self.member.request(body))
-        except (failover.OutcomeUnknown, failover.Refused, failover.NotHost) as error:
-            self.notify(f"  {error}")
-            return False
-        if isinstance(reply, Refused):
-            self.notify(f"  {reply.reason}")
-        return not isinstance(reply, Refused)
-
-    async def poll_table(self, solo: bool) -> None:
-        """Poll the game state, and redraw the board whenever the state changes.
-
-        This method also sends the commands that need no decision from the player. It requests a seat, and it
-        reveals the player's contribution to the random seed. In a solo game, it also starts the game.
-        """
-        await self.send(Join(self.player.name))
-        shown: Table | None = None
-        while True:
-            table = table_of(self.member)
-            seat_index = table.seat_of(self.member.id, self.player.number)
-            nonce = self.player.nonce(table) if table.phase is Phase.REVEAL and seat_index >= 0 else None
-            if nonce is not None and not table.seats[seat_index].nonce:
-                await self.send(Reveal(nonce))
-            elif solo and table.phase is Phase.LOBBY and len(table.seats) >= table.options.players:
-                if not table.seats[seat_index].nonce_hash:
-                    await self.send(parse_command("ready", table, self.player))
-                await self.send(Start())
-            elif shown is None or _visible_state(table) != _visible_state(shown) or self.banner:
-                shown = table
-                self.show(table)
-            await trio.sleep(TICK_S)
-
-    def show(self, table: Table) -> None:
-        """Redraw the board, with the most recent messages below it."""
-        width, height = self.console.size
-        below = [self.invitation] if self.invitation and table.phase is Phase.LOBBY else []
-        below += self._messages
-        below += [f"Warning: {self._warning.text}"] if self._warning.text else []
-        below += self._quorum_notice.splitlines()
-        below += [self._split.text, HOW_TO_REJOIN] if self._split.text else []
-        rows = sum(1 + len(line) // width for line in below) + 2
-        if self.console.is_terminal:
-            self.console.clear()
-        digest = self.agreement.summary_text(trio.current_time())
-        scene = Scene(table, table.clock.mark_ms, self.member.id, digest=digest, banner=self.banner, names=True)
-        self.banner = ""
-        self.console.print(render(scene, max(80, width), max(20, height - rows)))
+    def _draw(self, client: Client, banner: str) -> None:
+        console = self._console
+        width, height = console.size
+        below = [*self._messages, *self._status]
+        height -= sum(1 + len(line) // width for text in below for line in text.splitlines()) + 2
+        if console.is_terminal:
+            console.clear()
+        console.print(render(_scene(client, banner), *map(max, BOARD_SIZE_MIN, (width, height))))
         for line in below:
             self._print(line)
+        fits = width >= BOARD_SIZE_MIN[0] and height >= BOARD_SIZE_MIN[1]
+        if fits and console.is_terminal and not (console.legacy_windows or console.is_dumb_terminal):
+            self._timer_due_at = time.perf_counter() + (BANNER_S if banner else 1.0)
 
-    def on_event(self, event: failover.Event) -> None:
-        """Announce host migrations, loss of quorum, splits and discarded moves to the player."""
-        if notice := self._split.on_event(event):
-            if notice == self._split.text:
-                self._print(f"{notice}\n{HOW_TO_REJOIN}")  # `show` repeats this for as long as the split lasts
-            else:
-                self.notify(notice)
-        if isinstance(event, failover.HostChanged):
-            previous, name = self._host_name, table_of(self.member).name_of(event.host)
-            gap_ms = event.silence_ms + event.election_ms
-            if event.cause != "founded":
-                why = f"{previous} {CAUSE_VERBS[event.cause]}. " if previous not in ("", name) else ""
-                self.banner = f"{why}{name} is now the host ({gap_ms:.0f} ms). Same dice."
-            self._host_name = name
-        elif isinstance(event, failover.QuorumLost):
-            self._on_quorum_lost(event)
-        elif isinstance(event, failover.QuorumRegained):
-            self._quorum_notice = ""
-        elif isinstance(event, failover.Stopped):
-            self._hold_commands()
+    def _repaint_timer(self, client: Client) -> None:
+        console = self._console
+        console.file.write(_SAVE_CURSOR_AND_GO_HOME)
+        console.print(top_line(_scene(client, ""), console.width), end="", no_wrap=True)
+        console.file.write(_RESTORE_CURSOR)
+        console.file.flush()
+        self._timer_due_at = time.perf_counter() + 1.0
 
-    def _hold_commands(self) -> None:
-        """Make typed commands wait for the next member."""
-        if self.accepts_commands.is_set():
-            self.accepts_commands = trio.Event()
+    # --- input ---
 
-    def _on_quorum_lost(self, event: failover.QuorumLost) -> None:
-        missing = list_missing(event.missing)
-        lines = [f"Waiting for {missing} to reconnect ({event.reachable} of {event.voters} voters online)."]
-        if not self._has_caught_up:
-            lines.append(WHY_WAIT)
-        lines.append("Keep waiting, or type  alone  to continue from this computer's copy of the game.")
-        self._quorum_notice = "\n".join(f"  {line}" for line in lines)
-        self._print(self._quorum_notice)
-        self.accepts_commands.set()
+    def _handle(self, client: Client, line: str) -> None:
+        match line.lower().split():
+            case ["help" | "?"]:
+                self.notify(HELP)
+            case ["alone"] | ["alone", "anyway"] as words:
+                self._continue_alone(client, accept_loss="anyway" in words)
+            case ["rejoin"]:
+                client.rejoin()
+            case _ if client.host_changes.quorum is not None:
+                self._status = []  # prints the reason for the pause again
+            case ["code"] if client.code:
+                self._status = []
+            case ["code"]:
+                client.invite()
+            case ["sit"]:
+                client.sit_down()
+            case ["ready"]:
+                client.ask(client.ready())
+            case []:
+                client.ask(Back(b""), quiet=True)
+                self._shown = None
+            case _:
+                try:
+                    client.ask(parse_command(line, client.table))
+                except ValueError as error:
+                    self.notify(str(error))
 
-    async def continue_alone(self, *, accept_loss: bool) -> None:
+    def _continue_alone(self, client: Client, *, accept_loss: bool) -> None:
         """Continue without a quorum. If moves are known to be missing, ask the player to confirm first."""
         try:
-            await self.member.continue_alone(accept_loss=accept_loss)
-        except failover.LossNotAccepted:
-            lost = self.member.loss().entries
+            lost = 0 if accept_loss else client.loss().result().entries
+        except failover.FailoverError as error:
+            self.notify(one_line(error))
+            return
+        if lost:
             self.notify(
-                f"  This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
+                f"This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
                 "lost. To continue regardless, type  alone anyway"
             )
-        except failover.Refused as error:
-            self.notify(f"  {error}")
         else:
-            self._quorum_notice = ""
-            self.notify("  You are continuing alone. The other players can rejoin.")
+            client.continue_alone()
 
-    def rejoin(self) -> None:
-        """End a split by giving up this copy of the game. The member then stops, and `run_member` reopens it."""
-        if self._split.generation is None:
-            self.notify("  The game is not split, so there is no other game to join.")
-            return
-        try:
-            self.member.rejoin(self._split.generation)
-        except failover.Refused as error:
-            self.notify(f"  {error}")
-        else:
-            self._hold_commands()
 
-    async def read_commands(self) -> None:
-        """Handle typed commands until the player types `quit` or the input ends.
+def _scene(client: Client, banner: str) -> Scene:
+    table, now = client.table, time.perf_counter()
+    now_ms = table.clock.mark_ms + client.used_ms(now) - table.clock.used_ms
+    return Scene(table, now_ms, client.me, digest=client.agreement.summary_text(now), banner=banner, names=True)
 
-        If standard input is empty and is not a terminal, this method never returns. The game then keeps running
-        without input, for example under `nohup`.
-        """
-        was_read = False
-        while line := await _next_line():
-            was_read = True
-            if line.strip() == "quit":
-                return
-            await self.accepts_commands.wait()
-            try:
-                await self._handle(line)
-            except (failover.Closed, failover.OutcomeUnknown) as error:
-                self.notify(f"  {error}")
-        # Standard input is empty from the start in a service, in a container or under `nohup`. In that case, keep
-        # the game running instead of treating the end of input as `quit`.
-        if not was_read and not stdin_is_terminal():
-            await trio.sleep_forever()
 
-    async def _handle(self, line: str) -> None:
-        if line.strip() in ("help", "?"):
-            self.notify(HELP)
-        elif line.split() in (["alone"], ["alone", "anyway"]):
-            await self.continue_alone(accept_loss="anyway" in line)
-        elif line.strip() == "rejoin":
-            self.rejoin()
-        elif self._quorum_notice:
-            # A request would block until it times out, and the player could not type `alone` meanwhile.
-            self._print(self._quorum_notice)
-        elif line.strip() == "code":
-            await self.show_short_code()
-        elif not line.strip():
-            await self.send(Back(b""))
-            self.show(table_of(self.member))
-        else:
-            try:
-                await self.send(parse_command(line, table_of(self.member), self.player))
-            except ValueError as error:
-                self.notify(f"  {error}")
+def _status_lines(client: Client) -> list[str]:
+    """Return the lines that stay below the board for as long as they apply."""
+    lines, changes = [], client.host_changes
+    is_lobby = client.table.phase is Phase.LOBBY
+    ticket = client.lasting_ticket or (client.ticket if client.code_error else "")
+    if ticket and is_lobby:
+        lines.append(invitation_with(ticket))
+    if client.code and client.status is not None:
+        lines += code_lines(client.code, client.status.relay)
+    elif client.code_error:
+        lines.append(f"  Could not create a code. {client.code_error}")
+    if client.was_kicked and is_lobby:
+        lines.append(HOW_TO_SIT)
+    if client.crash_warning:
+        lines.append(f"Warning: {client.crash_warning}")
+    if (lost := changes.quorum) is not None:
+        awaited = awaited_players(lost).format(*lost.missing)
+        lines.append(f"  Waiting for {awaited} to reconnect ({lost.reachable} of {lost.voters} voters online).")
+        lines += [] if client.is_caught_up else [f"  {WHY_WAIT}"]
+        lines.append("  Keep waiting, or type  alone  to continue from this computer's copy of the game.")
+    if changes.split.text:
+        lines += [changes.split.text, HOW_TO_REJOIN]
+    return lines

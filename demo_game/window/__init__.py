@@ -6,7 +6,7 @@
     game.py      selects the current screen and dispatches input
     screens/     menu, lobby, board, results and replays
     drawing/     shapes, text and widgets, and the painter that renders them
-    member/      non-blocking access to the window's cluster member (`failover.MemberThread`)
+    data/        settings, saved and listed games, results and labels
     showcase/    the graphical version of the automatic failover demonstration
     probe.py     records the contents of each frame for tests
 

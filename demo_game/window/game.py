@@ -15,17 +15,16 @@ from typing import TYPE_CHECKING, Final
 from demo_game.play.relay_setting import relay_error, with_key
 from demo_game.rules.palette import TEXT
 from demo_game.table.table import Phase
+from demo_game.window.data import texts
+from demo_game.window.data.browser import Browser
+from demo_game.window.data.saved import ANIMATIONS, Saved
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
-from demo_game.window.member import texts
-from demo_game.window.member.browser import Browser
-from demo_game.window.member.saved import ANIMATIONS, Saved
 from demo_game.window.screens.screen import Screen, ScreenName
 
 if TYPE_CHECKING:
-    from demo_game.play.session import SessionConfig
-    from demo_game.table.commands import Command
-    from demo_game.window.member.link import Link
+    from demo_game.client.client import Client
+    from demo_game.client.config import SessionConfig
 
 TOAST_S = 4.0
 TOASTS_MAX = 3
@@ -38,11 +37,11 @@ REMEMBER_AGAIN_S = 60.0
 This keeps the time that the menu shows as "last played" up to date.
 """
 
-Opener = Callable[[str | None, bool, Path | None], "tuple[SessionConfig, tuple[Command, ...]]"]
+Opener = Callable[[str | None, bool, Path | None], "SessionConfig"]
 """A function that prepares to create, join or resume a game.
 
 The function takes three arguments: the ticket to join with, whether the game is a solo game, and the folder of the
-game to resume. It returns a `SessionConfig` and the commands that set up the lobby of a newly created game.
+game to resume. It returns the settings for that game.
 """
 
 _EDITING: Final = ("backspace", "delete", "left", "right", "home", "end")
@@ -78,7 +77,7 @@ class Game:
 
     def __init__(self, saved: Saved, opener: Opener, services: Services, *, dev: bool = False) -> None:
         self.saved, self.dev = saved, dev
-        self.link: Link | None = None
+        self.client: Client | None = None
         self.browser = Browser(services.wake)
         self.focus, self.hover, self.typed = "", "", ""
         self.shows_focus = False
@@ -89,7 +88,9 @@ class Game:
         """True if the last key press was a shortcut, so its character must not be typed into a field."""
         self._remembered = ("", 0.0)
         self._page: Page | None = None
-        self._links: list[Link] = []
+        self._last_client: Client | None = None
+        """The latest client, which may still be closing."""
+        self._summary: object = None
         self._before_toasts = 0
         self.screen: Screen = Screen()
 
@@ -159,56 +160,48 @@ class Game:
 
     def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
         """Create, join or resume a game, and show the loading screen."""
-        from demo_game.window.member.link import Link  # noqa: PLC0415 - imports the failover library
+        from demo_game.client.client import Client  # noqa: PLC0415 - imports the failover library
 
         self._close_table(for_good=False)  # a window takes part in only one game at a time
         self.typed = ticket or ""
-        opening, setup_commands = self._opener(ticket, solo, folder)
-        opening = replace(opening, name=self.saved.settings.name or opening.name)
-        was_solo = any(game.solo and Path(game.folder) == opening.data.absolute() for game in self.saved.games())
-        opening = opening.without_internet() if solo or was_solo else self._with_saved_network(opening)
-        before = tuple(self._links)
-        self.link = Link(
-            opening,
-            self._services.wake,
-            setup_commands=setup_commands,
-            solo=solo,
-            dev=self.dev,
-            after=before,
-            clock=self.now,
+        config = self._opener(ticket, solo, folder)
+        config = replace(config, name=self.saved.settings.name or config.name, is_listed=True, dev=self.dev)
+        was_solo = any(game.solo and Path(game.folder) == config.data.absolute() for game in self.saved.games())
+        config = config.as_solo() if solo or was_solo else self._with_saved_network(config)
+        self.client = self._last_client = Client(
+            config, self._services.wake, after=self._last_client, clock=self.now
         )
-        self._links = [self.link, *before[:1]]
         self.go("opening")
 
-    def _with_saved_network(self, opening: SessionConfig) -> SessionConfig:
+    def _with_saved_network(self, config: SessionConfig) -> SessionConfig:
         """Apply the saved relay and port mapping, unless the command line has set them."""
-        settings, relay = self.saved.settings, opening.relay
+        settings, relay = self.saved.settings, config.relay
         if relay is None and settings.relay.strip():
             if relay_error(settings.relay, settings.relay_key):
                 self.toast("The relay in Settings is invalid, so this game does not use it.")
             else:
                 relay = with_key(settings.relay, settings.relay_key) or None
-        return replace(opening, relay=relay, map_port=opening.map_port or settings.map_port)
+        return replace(config, relay=relay, map_port=config.map_port or settings.map_port)
 
     def leave_table(self, *, for_good: bool) -> None:
         """Disconnect from the game and return to the menu, which shows any connection error.
 
         The player keeps their seat and can resume the game later, unless `for_good` is True.
         """
-        error = self.link.error if self.link is not None else ""
+        error = self.client.error if self.client is not None else ""
         self._close_table(for_good=for_good)
         self.go("menu", error)
 
     def _close_table(self, *, for_good: bool) -> None:
-        link, self.link = self.link, None
-        if link is None:
+        client, self.client = self.client, None
+        if client is None:
             return
-        if for_good or link.was_removed or (link.solo and link.table.phase is Phase.OVER):
-            self.saved.forget(link.opening.data)
-            link.leave()
+        if for_good or client.was_removed or (client.config.solo and client.table.phase is Phase.OVER):
+            self.saved.forget(client.config.data)
+            client.leave()
         else:
-            self._remember(link)
-            link.close()
+            self._remember(client)
+            client.close()
 
     def end(self) -> None:
         """Close the window."""
@@ -230,21 +223,23 @@ class Game:
         """Disconnect from the game, and wait (with a timeout) for the background threads to finish."""
         self.browser.stop()
         self._close_table(for_good=False)
-        for link in self._links:
-            link.join()
+        if self._last_client is not None:
+            self._last_client.wait_closed()
 
     def step(self) -> bool:
         """Process background events, and return True if the window needs a redraw."""
         now, changed = self.now(), False
-        link = self.link
-        if link is not None:
-            link.is_paused = bool(self.overlays) and link.place >= 0
-            changed = link.poll()
-            while link.toasts:
-                self.toast(link.toasts.pop(0))
+        client = self.client
+        if client is not None:
+            client.is_paused = bool(self.overlays) and client.place >= 0
+            changed = client.poll()
+            before, self._summary = self._summary, _summary(client, now)
+            changed |= before != self._summary
+            while client.notices:
+                self.toast(client.notices.pop(0))
                 self.sound("refused")
                 changed = True
-            self._remember_periodically(link, now)
+            self._remember_periodically(client, now)
         changed |= self.screen.step(now)
         for overlay in self.overlays:
             changed |= overlay.step(now)
@@ -253,25 +248,25 @@ class Game:
         self._toasts = kept
         return changed
 
-    def _remember_periodically(self, link: Link, now: float) -> None:
+    def _remember_periodically(self, client: Client, now: float) -> None:
         since = now - self._remembered[1]
-        if link.is_open and since >= REMEMBER_S:
-            names = [seat.name for seat in link.table.seats]
-            where = f"{link.opening.data} {texts.game_stage(link.table)} {names}"
-            if (where != self._remembered[0] or since >= REMEMBER_AGAIN_S) and self._remember(link):
+        if client.is_open and since >= REMEMBER_S:
+            names = [seat.name for seat in client.table.seats]
+            where = f"{client.config.data} {texts.game_stage(client.table)} {names}"
+            if (where != self._remembered[0] or since >= REMEMBER_AGAIN_S) and self._remember(client):
                 self._remembered = (where, now)
 
-    def _remember(self, link: Link) -> bool:
+    def _remember(self, client: Client) -> bool:
         """Add the current game to the menu's list of resumable games, even if the player is only spectating.
 
         Returns False, without adding the game, if no player has taken a seat yet.
         """
-        if not link.is_known or not link.table.seats:
+        if not client.is_known or not client.table.seats:
             return False
-        opening, seats = link.opening, link.table.seats
-        people = tuple(seat.name for seat in seats if seat.is_person and seat.member != link.me)
+        config, seats = client.config, client.table.seats
+        people = tuple(seat.name for seat in seats if seat.is_person and seat.member != client.me)
         self.saved.remember(
-            opening.data, opening.name, texts.game_stage(link.table), solo=link.solo, people=people
+            config.data, config.name, texts.game_stage(client.table), solo=client.config.solo, people=people
         )
         return True
 
@@ -451,3 +446,9 @@ class Game:
             field = self.top.fields.get(self.focus)
             if field is not None:
                 field.end()
+
+
+def _summary(client: Client, now: float) -> object:
+    """Return the displayed values that change without an event. The window redraws when they change."""
+    status = texts.status_summary(client.status) if client.status is not None else None
+    return status, client.agreement.summary(now), client.code, client.ticket, client.crash_warning

@@ -11,9 +11,11 @@ from pathlib import Path
 import pyglet
 from pyglet.window import key as keys
 
+from demo_game.play.ending_signals import handling_shutdown_signals
 from demo_game.play.home_folder import home
 from demo_game.rules.palette import BACKGROUND
 from demo_game.window.attention import request_attention
+from demo_game.window.data.saved import Saved
 from demo_game.window.drawing.frame_context import FrameContext, page_size
 from demo_game.window.drawing.painter import Painter
 from demo_game.window.drawing.screenshots import ScreenshotRequests, save
@@ -22,7 +24,6 @@ from demo_game.window.drawing.window_scale import dpi_scaling, fitting
 from demo_game.window.game import Game, Opener, Services
 from demo_game.window.input_method import TypingWindow
 from demo_game.window.macos_quit import close_on_quit
-from demo_game.window.member.saved import Saved
 from demo_game.window.probe import Probe
 from demo_game.window.screens.menu import Menu
 
@@ -90,8 +91,6 @@ class WindowOptions:
     place: tuple[int, int] | None = None
     """Window position on the screen, or None to let the system choose."""
     title: str = "Hexhold"
-    ends_with: Callable[[GameWindow], None] | None = None
-    """Called with the new window, so that the caller can install signal handlers that close it."""
 
 
 class GameWindow(TypingWindow):
@@ -406,14 +405,13 @@ def run(options: WindowOptions) -> None:
     settings = options.saved.settings
     window = GameWindow(options)
     close_on_quit(window.close_soon)
-    if options.ends_with is not None:
-        options.ends_with(window)
     pyglet.clock.schedule_interval(window.on_poll_timer, POLL_S)
     if settings.fullscreen:
         window.set_fullscreen(True)
-    try:
-        # The argument is the redraw interval. None makes pyglet redraw only on demand rather than at 60 Hz. Do not
-        # pass None on macOS: on some Macs, pyglet would create a timer that fires continuously.
-        pyglet.app.run(FRAME_S if sys.platform == "darwin" else None)
-    finally:
-        window.game.close()
+    with handling_shutdown_signals(window.close_soon):
+        try:
+            # The argument is the redraw interval. None makes pyglet redraw only on demand rather than at 60 Hz. Do
+            # not pass None on macOS: on some Macs, pyglet would create a timer that fires continuously.
+            pyglet.app.run(FRAME_S if sys.platform == "darwin" else None)
+        finally:
+            window.game.close()

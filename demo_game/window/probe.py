@@ -18,9 +18,9 @@ from demo_game.window.drawing.page import Page
 from demo_game.window.game import Game
 
 if TYPE_CHECKING:
+    from demo_game.client.client import Client
+    from demo_game.client.host_changes import HostChange
     from demo_game.window.drawing.painter import Painter
-    from demo_game.window.member.host_changes import HostChange
-    from demo_game.window.member.link import Link
 
 ANSWERS_KEPT = 50
 
@@ -46,7 +46,7 @@ class Probe:
 
     def record_input(self, game: Game) -> None:
         """Record when a key press or click happened, so that its latency can be measured."""
-        self._input = time.perf_counter(), game.link.table if game.link is not None else None
+        self._input = time.perf_counter(), game.client.table if game.client is not None else None
 
     def write(self, game: Game, page: Page, painter: Painter, size: tuple[int, int], drawn_s: float) -> None:
         """Write a description of the frame that was just drawn, overwriting that of the previous frame.
@@ -59,7 +59,7 @@ class Probe:
             drawn_s: The time spent drawing, in seconds.
         """
         self._frames += 1
-        table = game.link.table if game.link is not None else None
+        table = game.client.table if game.client is not None else None
         if self._input is not None and self._input[1] is not None and table is not self._input[1]:
             self._answers.append((time.perf_counter() - self._input[0]) * 1_000)
             self._input = None
@@ -76,25 +76,27 @@ class Probe:
             "size": size,
             "targets": boxes,
             "texts": [[text.text, text.layer] for text, _ in painter.widths()],
-            "table": None if game.link is None else _facts(game, game.link, pixels),
+            "table": None if game.client is None else _facts(game, game.client, pixels),
         }
         beside = self._path.with_suffix(".new")
         beside.write_text(json.dumps(facts), encoding="utf-8")
         replace_file(beside, self._path)
 
 
-def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:
+def _facts(game: Game, client: Client, pixels: float) -> dict[str, Any]:
     """Return the values that tests check, taken from the game state and from the map on screen."""
-    table, now = link.table, game.now()
+    table, now = client.table, game.now()
     position = table.position
-    banner = link.host_changes.banner(now, table)
+    from demo_game.window.screens.host_banner import choose_banner  # noqa: PLC0415 - imports the failover library
+
+    banner = choose_banner(client.host_changes, now, table)
     return {
         "phase": table.phase.name,
         "turn": table.turn,
         "step": table.step,
-        "place": link.place,
-        "me": link.me.hex(),
-        "is_host": link.is_host,
+        "place": client.place,
+        "me": client.me.hex(),
+        "is_host": client.is_host,
         "hosts": table.hosts,
         "seats": [seat.name for seat in table.seats],
         "colours": [seat.colour for seat in table.seats],
@@ -105,13 +107,13 @@ def _facts(game: Game, link: Link, pixels: float) -> dict[str, Any]:
         "round": position.round if position else 0,
         "position": rules.position_text(position) if position else "",
         "banner": [banner.tone, banner.text] if banner is not None else [],
-        "moves": [_move(change) for change in link.host_changes.recent],
-        "pending": type(link.pending).__name__ if link.pending is not None else "",
-        "ticket": link.ticket,
-        "code": link.code,
-        "agreement": link.agreement.summary(now),
-        "term": link.status.term if link.status is not None else 0,
-        "votes": sum(each.votes for each in link.status.members) if link.status is not None else 0,
+        "moves": [_move(change) for change in client.host_changes.recent],
+        "pending": type(client.pending).__name__ if client.pending is not None else "",
+        "ticket": client.ticket,
+        "code": client.code,
+        "agreement": client.agreement.summary(now),
+        "term": client.status.term if client.status is not None else 0,
+        "votes": sum(each.votes for each in client.status.members) if client.status is not None else 0,
         **_map(game, pixels),
     }
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import signal
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -11,18 +10,17 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from demo_game.play.ending_signals import shutdown_signals
 from demo_game.play.home_folder import has_game, latest_game, new_data_folder
 from demo_game.rules.bots import Skill
 from demo_game.table.table import TURN_S
-from demo_game.window.member.saved import Saved
+from demo_game.window.data.saved import Saved
 
 if TYPE_CHECKING:
-    from demo_game.play.session import SessionConfig as TableOpening
+    from demo_game.client.config import SessionConfig
     from demo_game.table.commands import Command
     from demo_game.window.game import Game
 
-TableOf = Callable[[], "tuple[TableOpening, tuple[Command, ...]]"]
+TableOf = Callable[[], "SessionConfig"]
 
 PLAYERS = 4
 ROUNDS = 30
@@ -96,9 +94,9 @@ def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: s
     Args:
         display: The display options.
         first: The options that select the first screen or game to open.
-        table: A function that returns a `SessionConfig` and the commands that set up the first game's lobby. It is
-            called once, when the first game is opened. The `SessionConfig` is the template for all games. Each
-            game uses a copy, with the ticket and folder that the player chose in the menu.
+        table: A function that returns the template for the settings of all games. It is called once, when the
+            first game is opened. Each game uses a copy, with the ticket and folder that the player chose in the
+            menu. Only the first game uses the template's setup commands.
         named: The player's name from the command line, or None to use the saved name.
     """
     try:
@@ -136,7 +134,6 @@ def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: s
             place=display.place,
             shots=display.shots,
             frame_s=1 / 60 if first.auto is None else AUTO_FRAME_S,
-            ends_with=lambda window: close_on_signals(window.close_soon),
         )
     )
 
@@ -146,42 +143,26 @@ class _Opener:
 
     def __init__(self, saved: Saved, table: TableOf, named: Path | None) -> None:
         self._saved, self._table, self._named = saved, table, named
-        self._template: TableOpening | None = None
+        self._template: SessionConfig | None = None
 
-    def __call__(
-        self, ticket: str | None, solo: bool, folder: Path | None
-    ) -> tuple[TableOpening, tuple[Command, ...]]:
+    def __call__(self, ticket: str | None, solo: bool, folder: Path | None) -> SessionConfig:
         setup_commands: tuple[Command, ...] = ()
         if self._template is None:
-            self._template, setup_commands = self._table()
+            self._template = self._table()
+            setup_commands = self._template.setup_commands
         # Reuse the initial data folder unless it already holds a game. If a new folder were created every time,
         # each failed attempt to join would leave an unused folder behind.
         first = self._template.data
         data = folder or (new_data_folder(self._named) if has_game(first) else first)
         creates = ticket is None and folder is None
-        opening = replace(self._template, data=data, ticket=ticket, create=creates)
-        return opening, (setup_commands or self._from_menu(solo)) if creates else ()
+        setup_commands = (setup_commands or self._from_menu(solo)) if creates else ()
+        return replace(self._template, data=data, ticket=ticket, create=creates, setup_commands=setup_commands)
 
     def _from_menu(self, solo: bool) -> tuple[Command, ...]:
-        from demo_game.play.session import lobby_setup_commands  # noqa: PLC0415 - imports the failover library
+        from demo_game.client.config import lobby_setup_commands  # noqa: PLC0415 - imports the failover library
 
         settings = self._saved.settings
         if solo:
             bots = (Skill(settings.skill),) * settings.bots
             return lobby_setup_commands(settings.bots + 1, settings.map, 0, ROUNDS, bots)
         return lobby_setup_commands(PLAYERS, settings.map, TURN_S, ROUNDS, ())
-
-
-def close_on_signals(end: Callable[[], None]) -> None:
-    """Close the window cleanly on Ctrl+C, SIGTERM or a closed terminal.
-
-    Receiving the same signal a second time ends the process immediately.
-    """
-
-    def handler(number: int, frame: object) -> None:
-        del frame
-        signal.signal(number, signal.SIG_DFL)
-        end()
-
-    for number in shutdown_signals():
-        signal.signal(number, handler)

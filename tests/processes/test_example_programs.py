@@ -125,7 +125,7 @@ def test_the_arena_continues_when_the_host_is_killed(tmp_path, monkeypatch, obse
 @pytest.mark.parametrize("window", ["pygame_window", "pyglet_window"])
 def test_the_arena_opens_a_window_and_exits_when_it_is_closed(window):
     pytest.importorskip(window.partition("_")[0])
-    from tests.ui.screen import Display, missing  # only this test needs the UI tests' helpers
+    from tests.ui.support.screen import Display, missing  # only this test needs the UI tests' helpers
 
     if missing():
         pytest.skip(f"needs {', '.join(missing())}")

@@ -10,16 +10,15 @@ from dataclasses import replace
 
 import pytest
 
-from demo_game.play.network_text import ONLY_LINK, WARN_AFTER_S
-from demo_game.play.session import SessionConfig
-from demo_game.window.member.link import Link
+from demo_game.client.config import SessionConfig
+from demo_game.play.network_text import ONLY_LINK
 from failover import BadAddress
 from failover.rooms import create_room, join_room, list_rooms
 from tests.lab.support.relayed_cluster import RelayProcess
 from tests.processes.support.sidecars import FAILOVER, sidecars
 from tests.support.waiting import DEADLINE_S, wait_for
-from tests.ui.scenes import status_of, table_of
-from tests.unit.demo_game.test_internet_play import in_settings, shown
+from tests.ui.support.scenes import status_of, table_of
+from tests.unit.demo_game.window.test_internet_play import in_settings, shown
 from tests.unit.rooms.support.games import Diary
 
 pytestmark = pytest.mark.usefixtures("rooms_folder")
@@ -48,8 +47,8 @@ def test_two_windows_meet_through_the_relay_in_their_settings(relay, tmp_path, m
         for desk in desks:
             stack.callback(desk.game.close)
             desk.press("close")
-        ada.game._opener = lambda *_: (SessionConfig("Ada", tmp_path / "a", create=True, bind=LOOPBACK), ())
-        ben.game._opener = lambda code, *_: (SessionConfig("Ben", tmp_path / "b", code, bind=LOOPBACK), ())
+        ada.game._opener = lambda *_: SessionConfig("Ada", tmp_path / "a", create=True, bind=LOOPBACK)
+        ben.game._opener = lambda code, *_: SessionConfig("Ben", tmp_path / "b", code, bind=LOOPBACK)
         ada.press("host")
         wait_until_shown(ada, "Works over the internet")
         code = wait_until_shown(ada, CODE)
@@ -59,10 +58,8 @@ def test_two_windows_meet_through_the_relay_in_their_settings(relay, tmp_path, m
         wait_until_shown(ben, f"{code} Works over the internet")
 
         fragile = replace(status_of(table_of(3, 0)), failures_survived=0)
-        monkeypatch.setattr(Link, "status", fragile)
-        ben.game.step()
-        ben.now += WARN_AFTER_S + 1
-        ben.game.step()
+        monkeypatch.setattr("failover.Member.status", lambda _: fragile)
+        wait_until_shown(ben, ONLY_LINK)
         assert ONLY_LINK in ben.game.toast_messages and shown(ben).count(ONLY_LINK) == 2
 
 

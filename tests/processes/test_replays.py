@@ -131,7 +131,9 @@ def test_the_replays_of_a_game_whose_host_was_killed_are_valid_and_agree(stack, 
     told = subprocess.run(
         [*GAME, "replay", copies[0]], capture_output=True, text=True, timeout=DEADLINE_S, check=True
     )
-    assert re.search("[^ ]+ is now the host. Same dice.", told.stdout) and re.search(" wins.*!", told.stdout)
+    assert re.search("[^ ]+ is now the host. No dice were rerolled.", told.stdout) and re.search(
+        " wins.*!", told.stdout
+    )
 
     for player in players:
         assert player.end(signal.SIGTERM) == 0
@@ -195,6 +197,6 @@ def test_two_players_with_a_witness_continue_when_the_host_is_killed(stack, tmp_
     killed, survivor = time.monotonic(), bjoern if host is ada else ada
     wait_for(lambda: survivor.answers_since(killed + 0.1) > 2, "the survivor to make moves")
     assert third.end(signal.SIGINT) == 0
-    assert len(third.lines) == 1, third.lines
+    assert sum(line.startswith(("Voting", "Standing by")) for line in third.lines) == 1, third.lines
     assert survivor.end(signal.SIGTERM) == 0
     assert verify(load_untrusted(survivor.replay_file)).is_valid

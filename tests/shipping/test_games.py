@@ -16,7 +16,7 @@ from tests.__main__ import ROOT
 from tests.processes.support.sidecars import FAILOVER
 from tests.shipping.games import Game, environment_without_python, games, run
 from tests.support.waiting import wait_for
-from tests.ui.screen import Display
+from tests.ui.support.screen import Display
 
 pytestmark = pytest.mark.long
 

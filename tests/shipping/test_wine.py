@@ -13,7 +13,7 @@ import pytest
 from tests.shipping.__main__ import WINDOWS
 from tests.shipping.games import Engines, run, survive_each_host
 from tests.support.waiting import wait_for
-from tests.ui.screen import Display
+from tests.ui.support.screen import Display
 from tests.wine.environment import windows_path
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.conftest import Require
-from tests.ui.screen import NO_RASTERIZING, Display, Screen, missing
+from tests.ui.support.screen import NO_RASTERIZING, Display, Screen, missing
 
 
 @pytest.fixture(scope="session")

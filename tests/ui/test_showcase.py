@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.waiting import DEADLINE_S
-from tests.ui.screen import Display, until
+from tests.ui.support.screen import Display, until
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.support.tiers import long
-from tests.ui.screen import HEIGHT, WIDTH, Screen, Window, until
+from tests.ui.support.screen import HEIGHT, WIDTH, Screen, Window, until
 
 
 def at_the_board(screen: Screen, *options: str) -> Window:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.ui.screen import HEIGHT, WIDTH, Screen, Window
+from tests.ui.support.screen import HEIGHT, WIDTH, Screen, Window
 
 pytestmark = pytest.mark.usefixtures("blank_windows")
 

@@ -11,8 +11,8 @@ from demo_game.replay.verify import compare, verify
 from demo_game.rules import rules
 from demo_game.rules.bots import Skill, decide
 from tests.support.waiting import DEADLINE_S
-from tests.ui.screen import Screen, Window
-from tests.ui.test_story import host_of, joined_by_code, moved_from, started, wait_for_votes
+from tests.ui.support.games import host_of, joined_by_code, moved_from, started, wait_for_votes
+from tests.ui.support.screen import Screen, Window
 
 
 def play_once(window: Window) -> bool:

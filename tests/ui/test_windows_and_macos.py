@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.waiting import DEADLINE_S
-from tests.ui.screen import Display
+from tests.ui.support.screen import Display
 
 pytestmark = pytest.mark.usefixtures("blank_windows")
 
@@ -18,9 +18,9 @@ import sys, tempfile
 from pathlib import Path
 import pyglet
 from pyglet.display.xlib import XlibScreen
-from demo_game.play.session import SessionConfig
+from demo_game.client.config import SessionConfig
 from demo_game.window.main import GameWindow, WindowOptions
-from demo_game.window.member.saved import Saved
+from demo_game.window.data.saved import Saved
 
 sys.platform, dots = sys.argv[1], int(sys.argv[2])
 XlibScreen.get_dpi = lambda self: dots

@@ -125,16 +125,3 @@ def chevron(x: float, y: float, size: float, shade: Ink, *, left: bool) -> Mesh:
         (x - way * size * 0.25, y + size * 0.5),
     )
     return stroke(points, size * 0.22, shade, closed=False)
-
-
-@lru_cache(maxsize=64)
-def plug(x: float, y: float, size: float, shade: Ink) -> Mesh:
-    """Return a power plug icon."""
-    half = size / 2
-    body = rounded(x - half * 0.55, y - half * 0.3, half * 1.1, half * 0.75, half * 0.25, shade)
-    prongs = [
-        rounded(x + dx * half - half * 0.1, y - half * 0.95, half * 0.2, half * 0.7, half * 0.08, shade)
-        for dx in (-0.28, 0.28)
-    ]
-    cable = rounded(x - half * 0.09, y + half * 0.4, half * 0.18, half * 0.6, half * 0.05, shade)
-    return merge(body, *prongs, cable)

@@ -6,17 +6,17 @@ import math
 import time
 from collections.abc import Callable
 
+from demo_game.client.client import Client
 from demo_game.rules.land import SEA
 from demo_game.rules.rules import Position
 from demo_game.table.commands import Accepted, Attack, Back, EndTurn, Reply
 from demo_game.table.table import MISSED_MAX, LineKind, Phase, Standing, Table
+from demo_game.window.data.played_games import PlayedGames
 from demo_game.window.drawing import hexes
 from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.hexes import MapLayout
 from demo_game.window.drawing.page import Box, Page
-from demo_game.window.member.link import Link
-from demo_game.window.member.played_games import PlayedGames
 from demo_game.window.screens.advice import HAS_ATTACKED, HAS_ENDED, advice, draw_advice
 from demo_game.window.screens.aim import Aim, targets
 from demo_game.window.screens.attack_animation import AttackAnimation
@@ -90,9 +90,9 @@ class Board(Screen):
 
     def page(self, frame_context: FrameContext) -> Page:
         page = Page(frame_context)
-        link = self._context.link
-        table = link.table if link is not None else None
-        if link is None or table is None or table.position is None:
+        client = self._context.client
+        table = client.table if client is not None else None
+        if client is None or table is None or table.position is None:
             return page
         settings = self._context.saved.settings
         shown = self._animation.shown(table, frame_context.now, settings.animation_s)
@@ -103,8 +103,8 @@ class Board(Screen):
         mine = self._may_move()
         self._aim.clear_stale_selection(table.position, mine)
         # Most replies arrive almost instantly, so show a move as pending only once the delay is noticeable.
-        pending = link.pending if link.pending_s >= WAIT_SHOWN_S else None
-        if link.pending is not None:
+        pending = client.pending if client.pending_s >= WAIT_SHOWN_S else None
+        if client.pending is not None:
             page.redraw_in(WAIT_SHOWN_S)
         waits = (pending.source, pending.target) if isinstance(pending, Attack) else None
         if shown.running:
@@ -115,13 +115,13 @@ class Board(Screen):
         fallen, taken = self._changes.new_dice(frame_context.now), self._changes.taken if mine else {}
         if (again_s := self._changes.next_expiry_s(frame_context.now)) is not None:
             page.redraw_in(again_s)
-        colour = table.seats[link.place].colour if link.place >= 0 else -1
+        colour = table.seats[client.place].colour if client.place >= 0 else -1
         can_attack = mine and not shown.running
         view = MapView(
             table, shown, can_attack, self._aim, waits, fallen, taken, colour, pulse, self._shows_cursor
         )
         draw_map(page, self.chart, view)
-        clock_bar(page, Box(24, 18, side.x - 48, 8), link)
+        clock_bar(page, Box(24, 18, side.x - 48, 8), client)
         foot = Box(24, frame_context.height - 88, side.x - 48, 68)
         strip = Box(foot.x, foot.y, foot.width - 216, foot.height)
         if self._context.toast_messages:
@@ -130,15 +130,15 @@ class Board(Screen):
             taken_strip(page, strip, table, taken)
         else:
             rolls = not settings.low_motion
-            dice_strip(page, strip, table, shown, place=link.place, waits=waits is not None, rolls=rolls)
-        end_button(page, Box(foot.right - 204, foot.y, 204, foot.height), link, shown.position, mine=mine)
+            dice_strip(page, strip, table, shown, place=client.place, waits=waits is not None, rolls=rolls)
+        end_button(page, Box(foot.right - 204, foot.y, 204, foot.height), client, shown.position, mine=mine)
         self._side.draw(page, side, shown.position, self.fields["chat"])
         # The banner for a lost quorum needs more space than the others. Let it cover the label that shows whose
         # turn it is.
-        left = 24 if link.host_changes.quorum is not None else 290
+        left = 24 if client.host_changes.quorum is not None else 290
         above = Box(left, 34, side.x - 24 - left, 46)
         # Autoplay needs no hints. To turn them off, pass the seat index of a spectator, which is -1.
-        reader = link.place if link.opening.plays is None else -1
+        reader = client.place if client.config.plays is None else -1
         given = advice(table, reader, settings.learned, has_chosen=self._aim.chosen != SEA)
         if not banner(page, self._context, above) and given is not None:
             draw_advice(page, above, given)
@@ -147,28 +147,28 @@ class Board(Screen):
     @property
     def needs_attention(self) -> bool:
         """True if it is the player's turn, unless the seat is being played automatically."""
-        link = self._context.link
-        return link is not None and link.opening.plays is None and self._may_move()
+        client = self._context.client
+        return client is not None and client.config.plays is None and self._may_move()
 
     def _may_move(self) -> bool:
         """Return True if it is the local player's turn and they have not given up or left."""
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return False
-        seat = link.table.on_turn
-        place = link.place
+        seat = client.table.on_turn
+        place = client.place
         return (
             seat is not None
             and place >= 0
-            and link.table.seats[place] is seat
+            and client.table.seats[place] is seat
             and seat.standing is Standing.PLAYING
         )
 
     # --- input ---
 
     def act(self, name: str) -> None:
-        context, link = self._context, self._context.link
-        if link is None:
+        context, client = self._context, self._context.client
+        if client is None:
             return
         match name:
             case "end turn":
@@ -178,12 +178,12 @@ class Board(Screen):
             case "pause":
                 context.open_overlay(Pause(context))
             case "wait":
-                link.host_changes.wait()
+                client.host_changes.chose_to_wait = True
             case "alone":
                 context.open_overlay(ContinueAloneCard(context))
             case "split":
                 context.open_overlay(SplitCard(context))
-            case "give up" if link.table.phase is Phase.PLAY and link.place >= 0:
+            case "give up" if client.table.phase is Phase.PLAY and client.place >= 0:
                 context.open_overlay(GiveUpCard(context))
             case "chat":
                 context.focus = "chat"
@@ -210,8 +210,8 @@ class Board(Screen):
             self._press(territory)
 
     def _press(self, territory: int) -> None:
-        link = self._context.link
-        if link is None or link.table.position is None:
+        client = self._context.client
+        if client is None or client.table.position is None:
             return
         self._reclaim_seat()
         if not self._may_move():
@@ -220,23 +220,23 @@ class Board(Screen):
             return
         if self._has_to_wait(lambda: self._press(territory)):
             return
-        meant = self._aim.press(link.table.position, territory)
+        meant = self._aim.press(client.table.position, territory)
         if isinstance(meant, str):
             if meant:
                 self._context.toast(meant)
             self._context.sound("refused" if meant else "choose")
             return
-        table = link.table
+        table = client.table
         attack = Attack(table.turn, table.step, meant.source, meant.target)
-        link.ask(attack, lambda reply: self._on_attack_reply(attack, reply))
+        client.ask(attack, lambda reply: self._on_attack_reply(attack, reply))
 
     def _on_attack_reply(self, attack: Attack, reply: Reply) -> None:
         """Handle the host's reply to an attack.
 
         If the attack captured a territory, remember the territory so that `_select_capture` can select it.
         """
-        link = self._context.link
-        if link is None or not isinstance(reply, Accepted) or reply.battle is None:
+        client = self._context.client
+        if client is None or not isinstance(reply, Accepted) or reply.battle is None:
             return
         self._record_hint_progress(HAS_ATTACKED)
         self._aim.chosen = SEA
@@ -266,10 +266,10 @@ class Board(Screen):
                 seconds ago, the function is saved and called when the reply arrives. Otherwise, the input is
                 dropped and a toast asks the player to wait.
         """
-        link = self._context.link
-        if link is None or link.pending is None:
+        client = self._context.client
+        if client is None or client.pending is None:
             return False
-        if link.pending_s < WAIT_SHOWN_S:
+        if client.pending_s < WAIT_SHOWN_S:
             self._deferred_input = self._context.now(), act
         else:
             self._context.toast("Still waiting for your last move to go through.")
@@ -280,11 +280,11 @@ class Board(Screen):
 
         Input that has waited for `DEFERRED_INPUT_S` or longer is dropped.
         """
-        link = self._context.link
+        client = self._context.client
         if (
             self._deferred_input is not None
-            and link is not None
-            and link.pending is None
+            and client is not None
+            and client.pending is None
             and self._pending_capture is None
         ):
             (since, act), self._deferred_input = self._deferred_input, None
@@ -292,14 +292,14 @@ class Board(Screen):
                 act()
 
     def _cannot_move_message(self) -> str:
-        link = self._context.link
-        assert link is not None
-        if link.table.phase is Phase.OVER:
+        client = self._context.client
+        assert client is not None
+        if client.table.phase is Phase.OVER:
             return "The game is over."
-        if link.place < 0:
+        if client.place < 0:
             return "You are spectating this game."
-        seat = link.table.on_turn
-        if seat is link.table.seats[link.place]:
+        seat = client.table.on_turn
+        if seat is client.table.seats[client.place]:
             return "A bot is finishing the game for you."
         return f"It is {seat.name}'s turn." if seat is not None else "No game in progress."
 
@@ -308,19 +308,19 @@ class Board(Screen):
 
         A bot takes over a seat after its player has missed `MISSED_MAX` turns.
         """
-        link = self._context.link
-        if link is not None and link.place >= 0 and link.table.seats[link.place].missed >= MISSED_MAX:
-            link.ask(Back(b""), quiet=True)
+        client = self._context.client
+        if client is not None and client.place >= 0 and client.table.seats[client.place].missed >= MISSED_MAX:
+            client.ask(Back(b""), quiet=True)
 
     def _end_turn(self) -> None:
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return
         self._reclaim_seat()
         if not self._may_move():
             self._context.toast(self._cannot_move_message())
         elif not self._has_to_wait(self._end_turn):
-            link.ask(EndTurn(link.table.turn, link.table.step))
+            client.ask(EndTurn(client.table.turn, client.table.step))
             self._aim.chosen = SEA
             if self._context.saved.settings.learned == HAS_ATTACKED:
                 self._record_hint_progress(HAS_ENDED)
@@ -350,19 +350,19 @@ class Board(Screen):
                 self.act(_SHORTCUTS[key])
             case "w" | "c" if self._has_no_quorum():
                 self.act("wait" if key == "w" else "alone")
-            case "j" if (link := self._context.link) is not None and link.host_changes.split.text:
+            case "j" if (client := self._context.client) is not None and client.host_changes.split.text:
                 self.act("split")
             case _:
                 return False
         return True
 
     def _has_no_quorum(self) -> bool:
-        link = self._context.link
-        return link is not None and link.host_changes.quorum is not None
+        client = self._context.client
+        return client is not None and client.host_changes.quorum is not None
 
     def _press_cursor(self) -> None:
-        link = self._context.link
-        if link is not None and link.table.phase is Phase.OVER:
+        client = self._context.client
+        if client is not None and client.table.phase is Phase.OVER:
             self._context.open_overlay(Results(self._context))
         elif self._aim.cursor != SEA:
             self._press(self._aim.cursor)
@@ -378,36 +378,36 @@ class Board(Screen):
             self._aim.step(position, self.chart, key)
 
     def _position(self) -> Position | None:
-        link = self._context.link
-        return link.table.position if link is not None else None
+        client = self._context.client
+        return client.table.position if client is not None else None
 
     # --- updates ---
 
     def step(self, now: float) -> bool:
         """Process new moves, play their sounds, and switch to the results or the lobby when appropriate."""
-        context, link = self._context, self._context.link
-        if link is None:
+        context, client = self._context, self._context.client
+        if client is None:
             return False
-        if link.error or link.is_rejoining or link.table.phase in (Phase.LOBBY, Phase.REVEAL):
+        if client.error or client.is_rejoining or client.table.phase in (Phase.LOBBY, Phase.REVEAL):
             return self._leave_board()
-        attacks = link.battles()
+        attacks = client.attacks.pop_attacks()
         self._animation.add(attacks)
-        self._changes.update(attacks, link.new_dice(), link.place, now)
-        self._select_capture(link.table)
+        self._changes.update(attacks, client.attacks.pop_new_dice(), client.place, now)
+        self._select_capture(client.table)
         self._run_deferred_input(now)
-        self._check_for_new_turn(link.table)
-        self._sounds(link.table)
-        if link.table.phase is Phase.OVER and not self._is_noted:
+        self._check_for_new_turn(client.table)
+        self._sounds(client.table)
+        if client.table.phase is Phase.OVER and not self._is_noted:
             self._is_noted = True
-            self._record_result(link, link.table)
+            self._record_result(client, client.table)
         typing = self._context.focus in self.fields
-        if link.table.phase is Phase.OVER and not self._over_shown and not typing:
+        if client.table.phase is Phase.OVER and not self._over_shown and not typing:
             self._over_shown = True
             context.open_overlay(Results(context))
-            winner = link.table.position.outcome if link.table.position is not None else None
-            context.sound("over" if winner is not None and winner.winner == link.place else "beaten")
+            winner = client.table.position.outcome if client.table.position is not None else None
+            context.sound("over" if winner is not None and winner.winner == client.place else "beaten")
             return True
-        table, place = link.table, link.place
+        table, place = client.table, client.place
         changed = self._tables[0] is not table or self._tables[1] != place
         self._tables = (table, place)
         away = any(seat.away_ms for seat in table.seats)
@@ -415,21 +415,21 @@ class Board(Screen):
             self._clock_at, changed = now, True
         return changed
 
-    def _record_result(self, link: Link, table: Table) -> None:
+    def _record_result(self, client: Client, table: Table) -> None:
         """Save the replay and record the local player's result."""
-        if table.position is None or link.opening.plays is not None:
+        if table.position is None or client.config.plays is not None:
             return
         played, seed = PlayedGames(self._context.saved), table.position.seed
-        if link.place >= 0:
-            played.record_result(table, link.place)
-        link.store_replay(lambda replay: played.save_replay(replay, seed))
+        if client.place >= 0:
+            played.record_result(table, client.place)
+        client.replays.store(lambda replay: played.save_replay(replay, seed))
 
     def _leave_board(self) -> bool:
-        link = self._context.link
-        if link is not None and link.error:
+        client = self._context.client
+        if client is not None and client.error:
             self._context.leave_table(for_good=False)
             return True
-        self._context.go("opening" if link is None or link.solo or link.is_rejoining else "table")
+        self._context.go("opening" if client is None or client.config.solo or client.is_rejoining else "table")
         return True
 
     def _check_for_new_turn(self, table: Table) -> None:

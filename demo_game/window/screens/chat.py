@@ -21,8 +21,8 @@ class ChatBox:
         self._context = context
 
     def draw(self, page: Page, box: Box, typed: Field, *, card: bool = True) -> None:
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return
         if card:
             page.card(box)
@@ -30,13 +30,13 @@ class ChatBox:
             page.write("Chat", box.x, box.y + 12, 20.0, room=120, bold=True)
             box = Box(box.x, box.y + 32, box.width, box.height - 32)
         field = Box(box.x, box.bottom - 38, box.width, 38)
-        placeholder = "Press T to chat" if link.place >= 0 else "Take a seat to chat"
+        placeholder = "Press T to chat" if client.place >= 0 else "Take a seat to chat"
         page.field("chat", field, typed, placeholder, size=15.0)
         rows = int((field.y - 6 - box.y) // LINE)
         lines: list[tuple[str, Colour]] = []
-        for line in link.table.lines[-rows:]:
-            formatted = self._format_line(link.table, line.kind, line.colour, line.shown) or (
-                link.host_changes.format_line(line),
+        for line in client.table.lines[-rows:]:
+            formatted = self._format_line(client.table, line.kind, line.colour, line.shown) or (
+                client.host_changes.format_line(line),
                 AMBER,
             )
             lines += [(part, formatted[1]) for part in page.wrapped(formatted[0], SIZE, box.width)]
@@ -61,11 +61,11 @@ class ChatBox:
 
     def act(self, name: str, typed: Field) -> None:
         """Handle a UI action: if `name` is `send chat`, send the message that the player has typed."""
-        link = self._context.link
-        if name == "send chat" and link is not None:
+        client = self._context.client
+        if name == "send chat" and client is not None:
             text = typed.clear().strip()
             if text:
-                link.ask(Chat(text), lambda reply: _put_back(reply, typed, text))
+                client.ask(Chat(text), lambda reply: _put_back(reply, typed, text))
             self._context.focus = ""
 
 

@@ -1,4 +1,4 @@
-"""Draws the banner that reports the host's status.
+"""Chooses and draws the banner that reports the host's status.
 
 The banner is amber while the host is unresponsive, green after a host migration, and red without a quorum or
 while the game is split.
@@ -6,12 +6,22 @@ while the game is split.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
+from demo_game.client.host_changes import HostChanges
+from demo_game.play.host_change_text import awaited_players, players_needed
 from demo_game.rules.palette import TEXT, Colour
+from demo_game.table.table import Phase, Table
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import mixed
 from demo_game.window.screens.screen import ScreenContext
 
 _BACKGROUNDS: dict[str, Colour] = {"silent": (122, 78, 12), "moved": (26, 104, 70), "alone": (130, 40, 36)}
+BANNER_S = 6.0
+NO_HOST_BANNER_DELAY_S = 0.15
+"""Seconds without a host before a warning banner appears. Most host migrations finish sooner than this."""
+NAMES_MAX = 2
+"""The number of missing players that fit beside the banner's buttons."""
 LAYER = 8
 SIZES = (18.0, 16.0, 14.0)
 """Font sizes for the banner, largest first.
@@ -21,14 +31,55 @@ still too wide.
 """
 
 
+@dataclass(frozen=True, slots=True)
+class Banner:
+    """A status message at the top of the screen."""
+
+    tone: str
+    """The banner's style: `silent` (amber), `moved` (green) or `alone` (red)."""
+    message: str
+    """The banner's text, as a format string with one `{}` placeholder for each item in `names`."""
+    names: tuple[str, ...] = ()
+    actions: tuple[tuple[str, str], ...] = ()
+    """The banner's buttons, as (action name, label) pairs."""
+
+    @property
+    def text(self) -> str:
+        """The full message with the names filled in."""
+        return self.message.format(*self.names)
+
+
+def choose_banner(changes: HostChanges, now: float, table: Table) -> Banner | None:
+    """Return the banner to show, or None if there is nothing to report."""
+    if (lost := changes.quorum) is not None:
+        awaited, names = awaited_players(lost), lost.missing
+        if len(names) > NAMES_MAX:
+            needed = players_needed(lost)
+            awaited, names = "1 player" if needed == 1 else f"{needed} players", ()
+        alone = ("alone", "Continue alone (C)")
+        if changes.chose_to_wait:
+            return Banner("alone", f"Waiting for {awaited}…", names, (alone,))
+        return Banner("alone", f"Waiting for {awaited} to reconnect", names, (("wait", "Wait (W)"), alone))
+    if changes.no_host_since is not None and now - changes.no_host_since >= NO_HOST_BANNER_DELAY_S:
+        paused = ", clock paused" if table.phase is Phase.PLAY else ""
+        return Banner("silent", f"Host not responding ({now - changes.no_host_since:.1f} s){paused}")
+    if changes.recent and now < changes.recent[-1].at + BANNER_S:
+        return Banner("moved", *changes.announcement(changes.recent[-1], table))
+    if changes.split.generation is not None:
+        return Banner("alone", "The game has split from {}", (changes.split.names,), (("split", "Options (J)"),))
+    return Banner("alone", "{}", (changes.note,)) if changes.note else None
+
+
 def banner(page: Page, context: ScreenContext, box: Box) -> bool:
     """Draw the current status banner. Return False if there is no banner to draw, and True otherwise.
 
     The banner is as wide as its text requires, and is centered in `box`. If the text does not fit, the player
     names in it are shortened.
     """
-    link = context.link
-    shown = link.host_changes.banner(page.frame_context.now, link.table) if link is not None else None
+    client = context.client
+    shown = (
+        choose_banner(client.host_changes, page.frame_context.now, client.table) if client is not None else None
+    )
     if shown is None:
         return False
     if shown.tone == "silent":

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from demo_game.play.relay_setting import HIDDEN, hide_key, relay_error
 from demo_game.rules.palette import AMBER, QUIET, RED
+from demo_game.window.data.saved import Saved
 from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.page import Box, Page
-from demo_game.window.member.saved import Saved
 
 RELAY_LENGTH_MAX = 400
 

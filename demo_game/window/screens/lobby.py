@@ -6,11 +6,8 @@ The lobby's state is replicated, so it survives a host migration.
 from __future__ import annotations
 
 import time
-from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
-
-import segno
 
 from demo_game.play.network_text import IN_SETTINGS, code_reach
 from demo_game.rules.bots import Skill
@@ -23,7 +20,7 @@ from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
-from demo_game.window.drawing.shapes import Mesh, ink
+from demo_game.window.drawing.shapes import ink
 from demo_game.window.screens.chat import ChatBox
 from demo_game.window.screens.host_banner import banner
 from demo_game.window.screens.network_card import Network
@@ -58,7 +55,7 @@ class Lobby(Screen):
         self._shows_ticket = False
         self._chat = ChatBox(context)
         self.fields = {"chat": Field(length_max=200)}
-        here = context.link.opening.data.absolute() if context.link is not None else None
+        here = context.client.config.data.absolute() if context.client is not None else None
         left = [game for game in running_games(context.saved) if Path(game.folder) != here]
         self._previous_game = next(
             (game for game in left if game.people and time.time() - game.at < REJOIN_OFFER_S), None
@@ -70,8 +67,8 @@ class Lobby(Screen):
 
     def page(self, frame_context: FrameContext) -> Page:
         page = Page(frame_context)
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return page
         left, top = (frame_context.width - 1200) / 2, (frame_context.height - 720) / 2
         page.title(left, top + 54)
@@ -83,9 +80,9 @@ class Lobby(Screen):
         above = Box(left + 600, top + 42, 600, 52)
         if banner(page, self._context, above):
             return page
-        if link.crash_warning:
+        if client.crash_warning:
             page.panel(above, shapes.mixed(CARD, AMBER, 12))
-            page.paragraph(link.crash_warning, above.inset(16, 4), 15.0, AMBER, layer=2)
+            page.paragraph(client.crash_warning, above.inset(16, 4), 15.0, AMBER, layer=2)
         elif self._previous_game is not None and self._is_empty:
             rejoin_button(page, "back", above, self._previous_game)
         return page
@@ -93,15 +90,17 @@ class Lobby(Screen):
     @property
     def _is_empty(self) -> bool:
         """True if no other human player has a seat."""
-        link = self._context.link
-        return link is not None and all(seat.member == link.me for seat in link.table.seats if seat.is_person)
+        client = self._context.client
+        return client is not None and all(
+            seat.member == client.me for seat in client.table.seats if seat.is_person
+        )
 
     # --- seats ---
 
     def _seats(self, page: Page, box: Box) -> None:
-        link = self._context.link
-        assert link is not None
-        table = link.table
+        client = self._context.client
+        assert client is not None
+        table = client.table
         page.card(box)
         page.write("Lobby", box.x + 24, box.y + 32, 20.0, room=160, bold=True)
         sitting = f"{len(table.seats)} of {table.options.players} seats taken"
@@ -114,8 +113,8 @@ class Lobby(Screen):
                 self._open_seat(page, row, number)
 
     def _seat(self, page: Page, row: Box, seat: Seat) -> None:
-        link = self._context.link
-        assert link is not None
+        client = self._context.client
+        assert client is not None
         page.panel(row, ROW, radius=8.0)
         page.badge(seat.colour, Box(row.x + 9, row.y + 9, 28, 28), SEATS[seat.colour])
         right = row.right - 14
@@ -123,37 +122,37 @@ class Lobby(Screen):
             button = Box(row.right - 46, row.y + 6, 38, 34)
             page.button(f"unbot {seat.colour}", button, "×", size=20.0)
             right = button.x - 10
-        elif link.table.moderator == link.me and seat.member != link.me:
+        elif client.table.moderator == client.me and seat.member != client.me:
             button = Box(row.right - 46, row.y + 6, 38, 34)
             page.button(f"kick {seat.colour}", button, "×", size=20.0)
             right = button.x - 10
         state, colour = self._state(seat)
         width = page.write(state, right, row.middle[1], 15.0, colour, room=190, anchor="right", layer=2)
         name_x = row.x + 50
-        if seat.is_person and seat.member == link.table.host:
+        if seat.is_person and seat.member == client.table.host:
             page.draw(glyphs.crown(name_x + 9, row.middle[1] - 1, 19.0, ink(AMBER)), 2)
             name_x += 28
-        you = " (you)" if seat.member == link.me and seat.is_person else ""
+        you = " (you)" if seat.member == client.me and seat.is_person else ""
         room = right - min(width, 190) - 12 - name_x
         tail = page.frame_context.measure(you, 17.0, False)
         name = page.truncated(seat.name, 17.0, room - tail)
         page.write(name + you, name_x, row.middle[1], 17.0, room=room, layer=2)
 
     def _state(self, seat: Seat) -> tuple[str, tuple[int, int, int]]:
-        link = self._context.link
-        assert link is not None
+        client = self._context.client
+        assert client is not None
         if seat.skill:
             return f"{Skill(seat.skill).name.capitalize()} bot", QUIET
         if seat.away_ms:
             return "Away", AMBER
-        hosts = "Host · " if seat.member == link.table.host else ""
+        hosts = "Host · " if seat.member == client.table.host else ""
         return (f"{hosts}Ready", GREEN) if seat.nonce_hash else (f"{hosts}Not ready", QUIET)
 
     def _open_seat(self, page: Page, row: Box, number: int) -> None:
         page.panel(row, shapes.mixed(CARD, ROW, 45), radius=8.0)
         page.write("Open seat", row.x + 50, row.middle[1], 16.0, QUIET, room=200, layer=2)
-        link = self._context.link
-        if link is not None and link.place >= 0 and number == len(link.table.seats):
+        client = self._context.client
+        if client is not None and client.place >= 0 and number == len(client.table.seats):
             page.button(
                 "skill", Box(row.right - 252, row.y + 6, 112, 34), self._skill.name.capitalize(), size=15.0
             )
@@ -162,30 +161,27 @@ class Lobby(Screen):
     # --- invites ---
 
     def _invites(self, page: Page, box: Box) -> None:
-        link = self._context.link
-        assert link is not None
+        client = self._context.client
+        assert client is not None
         page.card(box)
         inner = box.inset(24, 20)
-        room = inner.width - 204
+        room = inner.width
         page.write("Invite players", inner.x, inner.y + 12, 20.0, room=room, bold=True)
-        if not link.ticket:
-            text = link.code_error or "Any player can invite others to this table."
+        if not client.ticket:
+            text = client.code_error or "Any player can invite others to this table."
             page.paragraph(text, Box(inner.x, inner.y + 40, room, 70), 15.0, QUIET)
             page.button("invite", Box(inner.x, inner.bottom - 50, 260, 50), "Create a code and ticket")
             return
-        if link.code:
-            self._code(page, Box(inner.x, inner.y + 30, room, 106), link.code, link.status)
+        if client.code:
+            self._code(page, Box(inner.x, inner.y + 30, room, 106), client.code, client.status)
         else:
             page.paragraph(
-                f"No code available. {link.code_error}", Box(inner.x, inner.y + 34, room, 90), 15.0, AMBER
+                f"No code available. {client.code_error}", Box(inner.x, inner.y + 34, room, 90), 15.0, AMBER
             )
         chip = Box(inner.x, inner.bottom - 46, room - 136, 52)
         page.panel(chip, ROW, radius=8.0)
-        page.write(link.ticket, chip.x + 12, chip.middle[1], 14.0, QUIET, room=chip.width - 24, layer=2)
+        page.write(client.ticket, chip.x + 12, chip.middle[1], 14.0, QUIET, room=chip.width - 24, layer=2)
         page.button("copy", Box(chip.right + 10, chip.y, 126, chip.height), "Copy ticket", "Ctrl+C", size=15.0)
-        square = Box(inner.right - 184, inner.y, 184, 184)
-        page.panel(square, (255, 255, 255), radius=6.0)
-        page.draw(qr(link.ticket, square.x + 5, square.y + 5, square.width - 10), 2)
 
     def _code(self, page: Page, box: Box, code: str, status: failover.Status | None) -> None:
         """Draw the short code, and below it where the code works."""
@@ -203,11 +199,11 @@ class Lobby(Screen):
     # --- game options ---
 
     def _options(self, page: Page, box: Box) -> None:
-        link = self._context.link
-        assert link is not None
+        client = self._context.client
+        assert client is not None
         page.card(box)
         inner = box.inset(24, 20)
-        options, mine = link.table.options, link.place >= 0
+        options, mine = client.table.options, client.place >= 0
         page.write("Game", inner.x, inner.y + 12, 20.0, room=120, bold=True)
         clock = f"{options.turn_s} s" if options.turn_s else "No limit"
         rows = (
@@ -222,23 +218,23 @@ class Lobby(Screen):
             )
 
     def _foot(self, page: Page, box: Box) -> None:
-        link = self._context.link
-        assert link is not None
+        client = self._context.client
+        assert client is not None
         page.button("pause", Box(box.x, box.y, 130, box.height), "Menu", "Esc")
         page.button("rules", Box(box.x + 142, box.y, 130, box.height), "Rules", "F1")
         page.button("network", Box(box.x + 284, box.y, 130, box.height), "Network", "F2")
-        if link.place < 0:
-            full = len(link.table.seats) >= link.table.options.players
+        if client.place < 0:
+            full = len(client.table.seats) >= client.table.options.players
             text = "Spectating. All seats are taken." if full else "You are spectating."
             button = Box(box.right - 238, box.y, 238, box.height)
             page.write(text, button.x - 24, box.middle[1], 17.0, AMBER, room=340, anchor="right")
             page.button("sit", button, "Take a seat", kind="main", enabled=not full)
             return
-        if link.table.phase is Phase.REVEAL:
+        if client.table.phase is Phase.REVEAL:
             message = "Seeding the dice…"
             page.write(message, box.right, box.middle[1], 18.0, AMBER, room=500, anchor="right")
             return
-        ready = bool(link.table.seats[link.place].nonce_hash)
+        ready = bool(client.table.seats[client.place].nonce_hash)
         start = Box(box.x + 850, box.y, 350, box.height)
         waits = self._start_blocker()
         page.button(
@@ -259,9 +255,9 @@ class Lobby(Screen):
 
     def _start_blocker(self) -> str:
         """Return the reason that the game cannot start yet, or "" if it can."""
-        link = self._context.link
-        assert link is not None
-        seats = link.table.seats
+        client = self._context.client
+        assert client is not None
+        seats = client.table.seats
         if len(seats) < 2:
             return "Two players are required"
         late = [s.name for s in seats if s.is_person and not s.nonce_hash and not s.away_ms]
@@ -272,31 +268,31 @@ class Lobby(Screen):
     # --- input ---
 
     def act(self, name: str) -> None:
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return
         match name.split(" "):
             case ["bot"]:
-                link.ask(AddBot(self._skill))
+                client.ask(AddBot(self._skill))
             case ["skill"]:
                 self._skill = Skill(self._skill % len(Skill) + 1)
             case ["unbot", colour]:
-                link.ask(RemoveBot(int(colour)))
+                client.ask(RemoveBot(int(colour)))
             case ["kick", colour]:
-                link.ask(Kick(int(colour)))
+                client.ask(Kick(int(colour)))
             case ["ready"]:
-                seat = link.table.seats[link.place]
-                link.ask(Ready(b"") if seat.nonce_hash else link.ready())
+                seat = client.table.seats[client.place]
+                client.ask(Ready(b"") if seat.nonce_hash else client.ready())
             case ["start"]:
-                link.ask(Start())
+                client.ask(Start())
             case ["invite"]:
-                link.invite()
+                client.invite()
             case ["sit"]:
-                link.sit_down()
+                client.sit_down()
             case ["copy"]:
                 self.key("copy")
             case ["players" | "map" | "turn" | "rounds" as what, sign]:
-                link.ask(self._stepped(what, 1 if sign == "+" else -1))
+                client.ask(self._stepped(what, 1 if sign == "+" else -1))
             case _:
                 self._act_other(name)
 
@@ -305,7 +301,7 @@ class Lobby(Screen):
 
         Any other action is passed on to the chat box.
         """
-        context, link = self._context, self._context.link
+        context, client = self._context, self._context.client
         match name:
             case "pause":
                 context.open_overlay(Pause(context))
@@ -313,8 +309,8 @@ class Lobby(Screen):
                 context.open_overlay(Rules(context))
             case "network":
                 context.open_overlay(Network(context))
-            case "wait" if link is not None:
-                link.host_changes.wait()
+            case "wait" if client is not None:
+                client.host_changes.chose_to_wait = True
             case "alone":
                 context.open_overlay(ContinueAloneCard(context))
             case "split":
@@ -326,12 +322,12 @@ class Lobby(Screen):
                 self._chat.act(name, self.fields["chat"])
 
     def _stepped(self, what: str, by: int) -> SetOption:
-        link = self._context.link
-        assert link is not None
-        options = link.table.options
+        client = self._context.client
+        assert client is not None
+        options = client.table.options
         match what:
             case "players":
-                least = max(2, len(link.table.seats))
+                least = max(2, len(client.table.seats))
                 return SetOption(
                     Option.PLAYERS, (options.players - least + by) % (PLAYERS_MAX + 1 - least) + least
                 )
@@ -346,11 +342,11 @@ class Lobby(Screen):
         self._chat.act(f"send {name}", self.fields["chat"])
 
     def key(self, key: str) -> bool:
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return False
         match key:
-            case "r" if link.place >= 0:
+            case "r" if client.place >= 0:
                 self.act("ready")
             case "enter" if not self._context.focus:
                 if waits := self._start_blocker():
@@ -359,7 +355,7 @@ class Lobby(Screen):
                     self.act("start")
             case "t":
                 self._context.focus = "chat"
-            case "j" if link.host_changes.split.text:
+            case "j" if client.host_changes.split.text:
                 self.act("split")
             case "f1":
                 self.act("rules")
@@ -367,8 +363,8 @@ class Lobby(Screen):
                 self.act("network")
             case "escape":
                 self.act("pause")
-            case "copy" if link.ticket and not self.fields["chat"].text:
-                self._context.copy(link.ticket)
+            case "copy" if client.ticket and not self.fields["chat"].text:
+                self._context.copy(client.ticket)
                 self._context.toast("Ticket copied to the clipboard.")
             case _:
                 return False
@@ -377,16 +373,16 @@ class Lobby(Screen):
     def step(self, now: float) -> bool:
         """Switch to the board when the game starts, to the loading screen to rejoin, or to the menu on error."""
         del now
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return False
-        if link.error:
+        if client.error:
             self._context.leave_table(for_good=False)
             return True
-        if link.is_rejoining:
+        if client.is_rejoining:
             self._context.go("opening")
             return True
-        if link.table.phase in (Phase.PLAY, Phase.OVER):
+        if client.table.phase in (Phase.PLAY, Phase.OVER):
             self._context.sound("start")
             self._context.go("table")
             return True
@@ -400,19 +396,3 @@ def _next(values: tuple[int, ...], value: int, by: int) -> int:
     """
     here = min(range(len(values)), key=lambda k: abs(values[k] - value))
     return values[(here + by) % len(values)]
-
-
-@lru_cache(maxsize=4)
-def qr(text: str, x: float, y: float, width: float) -> Mesh:
-    """Return a QR code of `text` as dark squares on a transparent background."""
-    rows = list(segno.make_qr(text, error="l", boost_error=False).matrix_iter(border=2))
-    side = width / len(rows)
-    dark = ink((12, 16, 24))
-    squares = [
-        # Enlarge each square slightly so that no gaps show between adjacent squares.
-        shapes.rectangle(x + side * column, y + side * row, side + 0.05, side + 0.05, dark)
-        for row, line in enumerate(rows)
-        for column, bit in enumerate(line)
-        if bit
-    ]
-    return shapes.merge(*squares)

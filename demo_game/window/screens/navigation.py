@@ -31,7 +31,7 @@ def new_screen(context: ScreenContext, name: ScreenName, given: str = "") -> Scr
         case "opening":
             return OpeningScreen(context)
         case "table":
-            in_game = context.link is not None and context.link.table.phase in (Phase.PLAY, Phase.OVER)
+            in_game = context.client is not None and context.client.table.phase in (Phase.PLAY, Phase.OVER)
             return Board(context) if in_game else Lobby(context)
         case "replay":
             try:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from demo_game.rules.palette import AMBER, GREEN, QUIET, RED, TEXT
+from demo_game.window.data import texts
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink, rounded
-from demo_game.window.member import texts
 from demo_game.window.screens.cards import Card
 from demo_game.window.screens.overlays import Remove
 
@@ -23,9 +23,9 @@ class Network(Card):
     size = (1100.0, 670.0)
 
     def fill(self, page: Page, box: Box) -> None:
-        link = self.context.link
-        status = link.status if link is not None else None
-        if link is None or status is None:
+        client = self.context.client
+        status = client.status if client is not None else None
+        if client is None or status is None:
             page.write("Not connected to a table.", box.x, box.y + 20, 16.0, QUIET, room=box.width, layer=2)
             return
         self._members(page, Box(box.x, box.y, box.width, 250), status)
@@ -33,8 +33,8 @@ class Network(Card):
         facts = (
             f"Term {status.term} · log {status.last_log_index} · applied {status.applied_index} · on disk "
             f"{status.durable_index}",
-            f"State {link.agreement.summary_text(page.frame_context.now) or '…'} · "
-            f"dice seal {link.table.seal.hex() or '–'}",
+            f"State {client.agreement.summary_text(page.frame_context.now) or '…'} · "
+            f"dice seal {client.table.seal.hex() or '–'}",
         )
         for number, line in enumerate(facts):
             page.write(line, box.x, y + 22 * number, 15.0, QUIET, room=500, layer=2)
@@ -55,8 +55,8 @@ class Network(Card):
             room=box.width,
             layer=2,
         )
-        if link.crash_warning:
-            page.write(link.crash_warning, box.x, y + 66, 15.0, AMBER, room=box.width, layer=2)
+        if client.crash_warning:
+            page.write(client.crash_warning, box.x, y + 66, 15.0, AMBER, room=box.width, layer=2)
         self._migrations(page, Box(box.x, y + 96, box.width, box.bottom - y - 96))
 
     def _members(self, page: Page, box: Box, status: failover.Status) -> None:
@@ -64,7 +64,7 @@ class Network(Card):
         heads = ("Computer", "Role", "Fitness", "Ping", "Loss", "Route", "Address")
         for x, head in zip(columns, heads, strict=True):
             page.write(head, box.x + x, box.y + 6, 14.0, QUIET, room=120, layer=2)
-        may_remove = self.context.link is not None and self.context.link.table.moderator == status.member
+        may_remove = self.context.client is not None and self.context.client.table.moderator == status.member
         for number, member in enumerate(status.members[:9]):
             y = box.y + 34 + 25 * number
             role = texts.role_of(member)
@@ -85,13 +85,13 @@ class Network(Card):
                 page.button(f"remove {member.member.hex()}", spot, "Remove", size=13.0)
 
     def _migrations(self, page: Page, box: Box) -> None:
-        link = self.context.link
-        assert link is not None
+        client = self.context.client
+        assert client is not None
         columns = (0, 330, 450, 570, 690, 830)
         heads = ("Recent host migrations", "Detection", "Election", "Total", "First commit", "Seal before, after")
         for x, head in zip(columns, heads, strict=True):
             page.write(head, box.x + x, box.y + 6, 14.0, QUIET, room=200, layer=2)
-        moves = list(link.host_changes.recent)[::-1]
+        moves = list(client.host_changes.recent)[::-1]
         if not moves:
             words_ = "None since you joined."
             page.write(words_, box.x, box.y + 34, 15.0, QUIET, room=600, layer=2)
@@ -109,10 +109,10 @@ class Network(Card):
             page.write(seals, box.x + columns[5], y, 15.0, colour, room=box.width - columns[5], layer=2)
 
     def act(self, name: str) -> None:
-        link = self.context.link
+        client = self.context.client
         match name.split(" "):
-            case ["remove", text] if link is not None and link.status is not None:
-                for each in link.status.members:
+            case ["remove", text] if client is not None and client.status is not None:
+                for each in client.status.members:
                     if each.member.hex() == text:
                         self.context.open_overlay(Remove(self.context, each.member, each.name))
             case _:

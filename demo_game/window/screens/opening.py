@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from demo_game.play.host_change_text import WHY_WAIT, list_missing
+import failover
+from demo_game.play.host_change_text import WHY_WAIT, awaited_players
 from demo_game.rules.palette import QUIET, SEATS
 from demo_game.table.table import Phase
 from demo_game.window.drawing import glyphs
@@ -24,16 +25,14 @@ class OpeningScreen(Screen):
         self._since = context.now()
 
     @property
-    def _missing(self) -> str:
-        """The names of the players without whom the game has no quorum, or "" if no quorum loss is known."""
-        link = self._context.link
-        lost = link.host_changes.quorum if link is not None else None
-        return list_missing(lost.missing) if lost is not None else ""
+    def _lost(self) -> failover.QuorumLost | None:
+        client = self._context.client
+        return client.host_changes.quorum if client is not None else None
 
     def page(self, frame_context: FrameContext) -> Page:
         page = Page(frame_context)
         page.redraw_in(0.25)
-        width, height = (640, 380) if self._missing else (520, 240)
+        width, height = (640, 380) if self._lost else (520, 240)
         box = Box((frame_context.width - width) / 2, (frame_context.height - height) / 2, width, height)
         page.card(box)
         page.write(self._heading(), box.middle[0], box.y + 60, 22.0, room=width - 40, bold=True, anchor="center")
@@ -43,26 +42,29 @@ class OpeningScreen(Screen):
             page.draw(
                 glyphs.glyph(colour, box.middle[0] - 126 + 36 * colour, box.y + 116, 20.0, ink(shade, alpha)), 2
             )
-        if self._missing:
-            self._offer_choice(page, Box(box.x + 34, box.y + 150, width - 68, height - 176))
+        if self._lost:
+            self._offer_choice(page, self._lost, Box(box.x + 34, box.y + 150, width - 68, height - 176))
         else:
             page.button("cancel", Box(box.middle[0] - 90, box.bottom - 70, 180, 44), "Cancel", "")
         return page
 
     def _heading(self) -> str:
-        link = self._context.link
-        if self._missing:
-            return "Waiting for other players"
-        if link is not None and link.is_rejoining:
+        client = self._context.client
+        if self._lost:
+            return "The game is paused"
+        if client is not None and client.is_rejoining:
             return "Joining the other game…"
-        if link is not None and link.solo:
+        if client is not None and client.config.solo:
             return "Generating the map…"
         return (
-            "Joining the table…" if link is not None and link.opening.ticket is not None else "Opening the table…"
+            "Joining the table…"
+            if client is not None and client.config.ticket is not None
+            else "Opening the table…"
         )
 
-    def _offer_choice(self, page: Page, box: Box) -> None:
-        y = page.paragraph(f"Missing: {self._missing}", Box(box.x, box.y, box.width, 54), 18.0)
+    def _offer_choice(self, page: Page, lost: failover.QuorumLost, box: Box) -> None:
+        names = awaited_players(lost).format(*(page.truncated(name, 16.0, 170) for name in lost.missing))
+        y = page.paragraph(f"Waiting for {names} to reconnect.", Box(box.x, box.y, box.width, 54), 16.0)
         advice = f"{WHY_WAIT} Keep this window open to wait, or continue from this computer's copy of the game."
         page.paragraph(advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
         page.button("cancel", Box(box.x, box.bottom - 48, 250, 48), "Back to the menu")
@@ -71,7 +73,7 @@ class OpeningScreen(Screen):
     def act(self, name: str) -> None:
         if name == "cancel":
             self._context.leave_table(for_good=False)
-        elif name == "alone" and self._missing:
+        elif name == "alone" and self._lost:
             self._context.open_overlay(ContinueAloneCard(self._context))
 
     def key(self, key: str) -> bool:
@@ -83,15 +85,15 @@ class OpeningScreen(Screen):
     def step(self, now: float) -> bool:
         """Switch to the lobby or board once the game is ready, or to the menu after an error."""
         del now
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return False
-        if link.error:
+        if client.error:
             self._context.leave_table(for_good=False)
             return True
-        if link.solo and link.table.phase in (Phase.LOBBY, Phase.REVEAL):
+        if client.config.solo and client.table.phase in (Phase.LOBBY, Phase.REVEAL):
             return False  # a solo game starts automatically, so skip its lobby
-        if link.is_open and link.is_known and (link.place >= 0 or link.spectates or link.table.seats):
+        if client.is_open and client.is_known and client.table.seats and not client.is_rejoining:
             self._context.go("table")
             return True
         return False

@@ -13,8 +13,8 @@ from demo_game.play.host_change_text import NOT_SPLIT
 from demo_game.rules.palette import AMBER, QUIET
 from demo_game.table.commands import Surrender
 from demo_game.table.table import Phase, playing
+from demo_game.window.data.saved import ANIMATIONS
 from demo_game.window.drawing.page import Box, Page
-from demo_game.window.member.saved import ANIMATIONS
 from demo_game.window.screens.cards import Card
 from demo_game.window.screens.internet_settings import InternetSettings
 from demo_game.window.screens.rules_card import Rules
@@ -103,17 +103,17 @@ class Pause(Card):
     def __init__(self, context: ScreenContext) -> None:
         super().__init__(context)
         self.first_focus = "resume"
-        table = context.link.table if context.link is not None else None
+        table = context.client.table if context.client is not None else None
         if table is not None and table.phase is Phase.PLAY and table.is_alone:
             self.heading = "Paused"
         self._ticket: Future[str] | None = None
 
     def fill(self, page: Page, box: Box) -> None:
-        link = self.context.link
-        plays = link is not None and link.table.phase is Phase.PLAY and link.place >= 0
-        sits = link is not None and link.place >= 0
+        client = self.context.client
+        plays = client is not None and client.table.phase is Phase.PLAY and client.place >= 0
+        sits = client is not None and client.place >= 0
         after = "A bot takes your seat" if plays else "Frees up your seat" if sits else ""
-        if link is not None and link.solo:
+        if client is not None and client.config.solo:
             after = "This game will be deleted"
         rows = [
             ("resume", "Resume", "", "main"),
@@ -124,7 +124,7 @@ class Pause(Card):
             ("later", "Leave and rejoin later", "Your seat is reserved" if sits else "", "quiet"),
             ("leave", "Leave permanently", after, "danger"),
         ]
-        able = {"surrender": plays, "ticket": link is not None and not link.solo}
+        able = {"surrender": plays, "ticket": client is not None and not client.config.solo}
         for number, (name, label, under, kind) in enumerate(rows):
             spot = Box(box.x, box.y + 4 + 70 * number, box.width, 58)
             page.button(name, spot, label, under, kind=kind, enabled=able.get(name, True))
@@ -138,8 +138,8 @@ class Pause(Card):
                 context.open_overlay(SettingsCard(context))
             case "rules":
                 context.open_overlay(Rules(context))
-            case "ticket" if context.link is not None:
-                self._ticket = context.link.late_ticket()
+            case "ticket" if context.client is not None:
+                self._ticket = context.client.late_ticket()
             case "surrender":
                 context.back()
                 context.open_overlay(GiveUpCard(context))
@@ -174,8 +174,8 @@ class GiveUpCard(Card):
         self.first_focus = "play on"
 
     def fill(self, page: Page, box: Box) -> None:
-        link = self.context.link
-        alone = link is not None and len(playing(link.table)) <= 1
+        client = self.context.client
+        alone = client is not None and len(playing(client.table)) <= 1
         text = "A bot will finish the game for you while you watch."
         if alone:
             text = "The bots will quickly finish the game. You can then view the results and play again."
@@ -185,8 +185,8 @@ class GiveUpCard(Card):
         page.button("surrender", Box(box.right - 250, middle, 250, 54), "Give up")
 
     def act(self, name: str) -> None:
-        if name == "surrender" and self.context.link is not None:
-            self.context.link.ask(Surrender())
+        if name == "surrender" and self.context.client is not None:
+            self.context.client.ask(Surrender())
         self.context.back()
 
 
@@ -200,7 +200,7 @@ class ContinueAloneCard(Card):
     def __init__(self, context: ScreenContext) -> None:
         super().__init__(context)
         self.first_focus = "keep waiting"
-        self._loss: Future[failover.Loss] | None = context.link.loss() if context.link is not None else None
+        self._loss: Future[failover.Loss] | None = context.client.loss() if context.client is not None else None
 
     def fill(self, page: Page, box: Box) -> None:
         y = page.paragraph(
@@ -232,11 +232,11 @@ class ContinueAloneCard(Card):
         return self._loss.result().entries
 
     def act(self, name: str) -> None:
-        link = self.context.link
-        if name == "continue" and link is not None:
-            link.continue_alone()
-        if name == "keep waiting" and link is not None:
-            link.host_changes.wait()
+        client = self.context.client
+        if name == "continue" and client is not None:
+            client.continue_alone()
+        if name == "keep waiting" and client is not None:
+            client.host_changes.chose_to_wait = True
         self.context.back()
 
 
@@ -252,10 +252,10 @@ class SplitCard(Card):
         self.first_focus = "play on"
 
     def fill(self, page: Page, box: Box) -> None:
-        link = self.context.link
-        is_split = link is not None and link.host_changes.split.generation is not None
-        if link is not None and is_split:
-            names = page.truncated(link.host_changes.split.names, 16.0, 330)
+        client = self.context.client
+        is_split = client is not None and client.host_changes.split.generation is not None
+        if client is not None and is_split:
+            names = page.truncated(client.host_changes.split.names, 16.0, 330)
             text = f"{names} continued separately. To play together again, one side must give up its game."
             y = page.paragraph(text, Box(box.x, box.y, box.width, 72))
             text = (
@@ -270,8 +270,8 @@ class SplitCard(Card):
         page.button("rejoin", Box(box.right - 250, middle, 250, 54), "Join their game", enabled=is_split)
 
     def act(self, name: str) -> None:
-        if name == "rejoin" and self.context.link is not None:
-            self.context.link.rejoin()
+        if name == "rejoin" and self.context.client is not None:
+            self.context.client.rejoin()
         self.context.back()
 
 
@@ -297,6 +297,6 @@ class Remove(Card):
         page.button("remove", Box(box.right - 250, middle, 250, 54), "Remove", kind="danger")
 
     def act(self, name: str) -> None:
-        if name == "remove" and self.context.link is not None:
-            self.context.link.remove(self._member)
+        if name == "remove" and self.context.client is not None:
+            self.context.client.remove(self._member)
         self.context.back()

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from demo_game.client.attack_queue import NewDice
 from demo_game.rules.rules import Battle
 from demo_game.table.table import Table
-from demo_game.window.member.attack_queue import NewDice
 
 OWN_DICE_S, OTHERS_DICE_S = 5.0, 1.6
 """Seconds for which reinforcements stay highlighted: first the player's own, then an opponent's."""

@@ -8,11 +8,11 @@ from pathlib import Path
 from demo_game.replay.preview import Preview, preview_of
 from demo_game.replay.replay import BadReplay, load_untrusted
 from demo_game.rules.palette import QUIET, ROW, SEATS, TEXT
+from demo_game.window.data.played_games import PlayedGames
 from demo_game.window.drawing import hexes
 from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import mixed
-from demo_game.window.member.played_games import PlayedGames
 from demo_game.window.screens.cards import Card
 from demo_game.window.screens.screen import ScreenContext
 

@@ -12,11 +12,11 @@ from demo_game.rules.palette import AMBER, QUIET, RAISED, ROW, SEATS, TEXT, Colo
 from demo_game.table.commands import Rematch
 from demo_game.table.ranking import ranked
 from demo_game.table.table import Phase, Standing, Table
+from demo_game.window.data.played_games import PlayedGames
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
-from demo_game.window.member.played_games import PlayedGames
 from demo_game.window.screens.cards import Card
 from demo_game.window.screens.reasons import best_moment, luck, reasons
 from demo_game.window.screens.screen import ScreenContext
@@ -52,10 +52,10 @@ class Results(Card):
         self._since = context.now()
         self._account: list[SeatStats] = []
         self._is_new = False
-        link = context.link
+        client = context.client
         # Analyze the game only for a human player, not for a spectator or during autoplay.
-        if link is not None and link.place >= 0 and link.opening.plays is None:
-            link.store_replay(self._analyze)
+        if client is not None and client.place >= 0 and client.config.plays is None:
+            client.replays.store(self._analyze)
 
     def _analyze(self, replay: Replay) -> None:
         """Compute each seat's statistics from the replay.
@@ -67,12 +67,12 @@ class Results(Card):
 
     @property
     def _table(self) -> Table | None:
-        return self.context.link.table if self.context.link is not None else None
+        return self.context.client.table if self.context.client is not None else None
 
     def page(self, frame_context: FrameContext) -> Page:
         page = super().page(frame_context)
-        table, link = self._table, self.context.link
-        if table is not None and link is not None and self._rank(table, link.place) == 1:
+        table, client = self._table, self.context.client
+        if table is not None and client is not None and self._rank(table, client.place) == 1:
             self._confetti(page)
         return page
 
@@ -96,24 +96,24 @@ class Results(Card):
                 page.draw(glyphs.glyph(sign % 8, x, round(fallen), 18.0, ink(SEATS[sign % 8], 210)), -1)
 
     def fill(self, page: Page, box: Box) -> None:
-        table, link = self._table, self.context.link
-        if table is None or link is None or table.position is None or table.position.outcome is None:
+        table, client = self._table, self.context.client
+        if table is None or client is None or table.position is None or table.position.outcome is None:
             return
-        self._heading(page, Box(box.x, box.y - 56, box.width - 110, 76), table, link.place)
+        self._heading(page, Box(box.x, box.y - 56, box.width - 110, 76), table, client.place)
         self._chart(page, Box(box.x, box.y + 40, 540, 270), table)
-        self._ranks(page, Box(box.x + 580, box.y + 34, box.width - 580, 370), table, link.place)
-        self._analysis(page, Box(box.x, box.y + 326, 540, 112), table, link.place)
-        agreed = link.agreement.summary(page.frame_context.now)
-        moves = [move for move in link.host_changes.recent if move.seal_before and move.game == table.game]
+        self._ranks(page, Box(box.x + 580, box.y + 34, box.width - 580, 370), table, client.place)
+        self._analysis(page, Box(box.x, box.y + 326, 540, 112), table, client.place)
+        agreed = client.agreement.summary(page.frame_context.now)
+        moves = [move for move in client.host_changes.recent if move.seal_before and move.game == table.game]
         notes = [f"Result confirmed by all {agreed[2]} computers."] if agreed[1] == agreed[2] > 1 else []
         if moves:
             gaps = ", ".join(f"{move.gap_ms:.0f} ms" for move in moves)
             notes.append(f"{'Host migration' if len(moves) == 1 else f'{len(moves)} host migrations'}: {gaps}.")
         foot = box.bottom - 56
         page.write(" ".join(notes), box.x, foot - 20, 14.0, QUIET, room=box.width, layer=2)
-        labels = ("Play again", "On a new map") if link.solo else ("Rematch", "Back to the lobby")
+        labels = ("Play again", "On a new map") if client.config.solo else ("Rematch", "Back to the lobby")
         main = Box(box.x, foot, 230, 56)
-        page.button("rematch", main, *labels, kind="main", enabled=link.place >= 0)
+        page.button("rematch", main, *labels, kind="main", enabled=client.place >= 0)
         page.button(
             "save", Box(box.x + 244, foot, 230, 56), "Save replay", self._saved_as or "Keep it permanently"
         )
@@ -201,12 +201,12 @@ class Results(Card):
             page.write(luck(seat), box.right - 8, y, 14.0, QUIET, room=78, anchor="right", layer=2)
 
     def act(self, name: str) -> None:
-        context, link = self.context, self.context.link
-        if link is None:
+        context, client = self.context, self.context.client
+        if client is None:
             return
         match name:
             case "rematch":
-                link.ask(Rematch())
+                client.ask(Rematch())
             case "save":
                 self._save()
             case "menu":
@@ -222,10 +222,10 @@ class Results(Card):
         return key in ("enter", "space") and self.context.now() - self._since < INPUT_DELAY_S
 
     def _save(self) -> None:
-        link = self.context.link
-        assert link is not None
+        client = self.context.client
+        assert client is not None
         path = PlayedGames(self.context.saved).replays / time.strftime("%Y%m%d-%H%M%S.hexhold")
-        replay = link.recorder.replay()
+        replay = client.replays.recorder.replay()
         if replay is None:
             self.context.toast("No replay of this game is available on this computer.")
             return

@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
+from demo_game.play.host_change_text import list_names
 from demo_game.rules.palette import LEAF, QUIET, WHITE
+from demo_game.window.data import texts
+from demo_game.window.data.saved import Saved, SavedGame
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import mixed
-from demo_game.window.member import texts
-from demo_game.window.member.saved import Saved, SavedGame
 from demo_game.window.screens.cards import Card
 from demo_game.window.screens.screen import ScreenContext
 
@@ -42,7 +43,7 @@ def _with_whom(page: Page, game: SavedGame, size: float, room: float) -> str:
         names = list(game.people[:count])
         if count < len(game.people):
             names.append(f"{len(game.people) - count} more")
-        text = f"With {texts.listed(names)}"
+        text = f"With {list_names(names)}"
         if page.frame_context.measure(text, size, False) <= room:
             return text
     more = f" and {len(game.people) - 1} more" if len(game.people) > 1 else ""

@@ -10,9 +10,9 @@ from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Page
 
 if TYPE_CHECKING:
-    from demo_game.window.member.browser import Browser
-    from demo_game.window.member.link import Link
-    from demo_game.window.member.saved import Saved
+    from demo_game.client.client import Client
+    from demo_game.window.data.browser import Browser
+    from demo_game.window.data.saved import Saved
 
 ScreenName = Literal["menu", "opening", "table", "replay"]
 
@@ -77,7 +77,7 @@ class ScreenContext(Protocol):
 
     saved: Saved
     browser: Browser
-    link: Link | None
+    client: Client | None
     dev: bool
     focus: str
     """Name of the button, field or other clickable area that has keyboard focus."""

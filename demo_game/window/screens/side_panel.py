@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from demo_game.client.client import Client
 from demo_game.rules import rules
 from demo_game.rules.palette import AMBER, GREEN, QUIET, ROW, SEATS, TEXT
 from demo_game.rules.rules import Position
 from demo_game.table.table import Seat, Table
+from demo_game.window.data import texts
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink, mixed
-from demo_game.window.member import texts
-from demo_game.window.member.link import Link
 from demo_game.window.screens.chat import ChatBox
 from demo_game.window.screens.screen import ScreenContext
 
@@ -28,8 +28,8 @@ class SidePanel:
         self._chat = ChatBox(context)
 
     def draw(self, page: Page, box: Box, position: Position, typed: Field) -> None:
-        link = self._context.link
-        if link is None:
+        client = self._context.client
+        if client is None:
             return
         page.card(box)
         inner = box.inset(14)
@@ -38,11 +38,11 @@ class SidePanel:
         page.write(rounds, inner.x + 4, inner.y + 30, 13.0, QUIET, room=150)
         page.button("pause", Box(inner.right - 68, inner.y + 2, 68, 32), "Menu", size=14.0)
         y = inner.y + 48
-        now_ms = self._cluster_ms(link, page.frame_context.now)
-        for place, seat in enumerate(link.table.seats):
-            self._player(page, Box(inner.x, y, inner.width, 42), link, position, place, seat, now_ms)
+        now_ms = self._cluster_ms(client, page.frame_context.now)
+        for place, seat in enumerate(client.table.seats):
+            self._player(page, Box(inner.x, y, inner.width, 42), client, position, place, seat, now_ms)
             y += 47
-        y = self._network(page, Box(inner.x, y + 2, inner.width, 30), link)
+        y = self._network(page, Box(inner.x, y + 2, inner.width, 30), client)
         self._chat.draw(page, Box(inner.x, y, inner.width, inner.bottom - y), typed, card=False)
 
     def act(self, name: str, typed: Field) -> None:
@@ -51,25 +51,25 @@ class SidePanel:
         The action "plug" comes from a developer button, and crashes the host. Any other action is passed on to the
         chat box.
         """
-        link = self._context.link
-        if name == "plug" and link is not None:
-            link.crash_host()
+        client = self._context.client
+        if name == "plug" and client is not None:
+            client.crash_host()
         else:
             self._chat.act(name, typed)
 
-    def _cluster_ms(self, link: Link, now: float) -> int:
+    def _cluster_ms(self, client: Client, now: float) -> int:
         """Estimate the current cluster time in milliseconds.
 
         Cluster time is the clock that the timestamps in the game state refer to. The panel needs it to show how
         long a player has been disconnected.
         """
-        clock = link.table.clock
-        return clock.mark_ms + link.used_ms(now) - clock.used_ms
+        clock = client.table.clock
+        return clock.mark_ms + client.used_ms(now) - clock.used_ms
 
     def _player(
-        self, page: Page, row: Box, link: Link, position: Position, place: int, seat: Seat, now_ms: int
+        self, page: Page, row: Box, client: Client, position: Position, place: int, seat: Seat, now_ms: int
     ) -> None:
-        table, y = link.table, row.middle[1]
+        table, y = client.table, row.middle[1]
         turn, out = table.on_turn is seat, place not in position.owners
         page.panel(row, mixed(ROW, SEATS[seat.colour], TURN_PERCENT) if turn else ROW, radius=8.0)
         badge = mixed(SEATS[seat.colour], ROW, 60) if out else SEATS[seat.colour]
@@ -85,7 +85,7 @@ class SidePanel:
             page.write(f"{stock} kept", right - 70, y, 12.5, quiet, room=48, anchor="right", layer=2)
         x = row.x + 44
         room = right - (118 if stock else 72) - x
-        note = self._note(table, seat, now_ms, turn=turn, mine=seat.member == link.me and seat.is_person)
+        note = self._note(table, seat, now_ms, turn=turn, mine=seat.member == client.me and seat.is_person)
         name_x, name_y = x, y - (8 if note else 0)
         if seat.is_person and seat.member == table.host:
             page.draw(glyphs.crown(x + 8, name_y - 1, 16.0, ink(AMBER)), 2)
@@ -102,17 +102,17 @@ class SidePanel:
             return "Your turn" if turn else "You"
         return note
 
-    def _network(self, page: Page, row: Box, link: Link) -> float:
+    def _network(self, page: Page, row: Box, client: Client) -> float:
         """Draw the network status row, and return the y coordinate below it.
 
         Clicking the row opens the network dialog.
         """
-        if link.status is None or link.solo:
+        if client.status is None or client.config.solo:
             return row.y
-        problem, names = texts.network_problem(link.status)
-        if link.host_changes.quorum is not None:
+        problem, names = texts.network_problem(client.status)
+        if client.host_changes.quorum is not None:
             problem, names = "game paused", ()
-        elif link.crash_warning and not problem:
+        elif client.crash_warning and not problem:
             problem = "one weak link"
         lit = page.target("network", row)
         page.panel(row, mixed(ROW, TEXT, 12) if lit else ROW, radius=8.0)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from demo_game.rules.bots import Skill
 from demo_game.rules.palette import AMBER, GREEN, LEAF, QUIET, RAISED, ROW, TEXT
+from demo_game.window.data.played_games import PlayedGames, Statistics, statistics
 from demo_game.window.drawing.page import Box, Page
-from demo_game.window.member.played_games import PlayedGames, Statistics, statistics
 from demo_game.window.screens.cards import Card
 from demo_game.window.screens.screen import ScreenContext
 

@@ -2,45 +2,45 @@
 
 from __future__ import annotations
 
+from demo_game.client.client import Client
 from demo_game.rules import rules
 from demo_game.rules.palette import AMBER, SEATS, TEXT
 from demo_game.rules.rules import Position
 from demo_game.table.table import Phase
+from demo_game.window.data import texts
 from demo_game.window.drawing import shapes
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
-from demo_game.window.member import texts
-from demo_game.window.member.link import Link
 
 LAST_SECONDS_MS = 6_000
 
 
-def clock_bar(page: Page, bar: Box, link: Link) -> None:
+def clock_bar(page: Page, bar: Box, client: Client) -> None:
     """Draw the turn timer and the current player's name.
 
     While the quorum is lost, the name is left out to make room for the status banner.
     """
-    table = link.table
+    table = client.table
     seat = table.on_turn
     if seat is None:
         page.write("Game over", bar.x, bar.y + 28, 19.0, TEXT, room=170, bold=True)
         return
-    mine = seat.member == link.me and seat.is_person
+    mine = seat.member == client.me and seat.is_person
     limit_ms = table.enforced_limit_ms
-    left_ms = max(0, limit_ms - link.used_ms(page.frame_context.now)) if limit_ms else 0
+    left_ms = max(0, limit_ms - client.used_ms(page.frame_context.now)) if limit_ms else 0
     urgent = mine and limit_ms is not None and left_ms <= LAST_SECONDS_MS
     if limit_ms:
         page.draw(shapes.rounded(bar.x, bar.y, bar.width, bar.height, 4, ink((38, 45, 62))), 1)
         wide, colour = max(8.0, round(bar.width * left_ms / limit_ms)), AMBER if urgent else SEATS[seat.colour]
         page.draw(shapes.rounded(bar.x, bar.y, wide, bar.height, 4, ink(colour)), 2)
-    if link.host_changes.quorum is None:
+    if client.host_changes.quorum is None:
         time_left = f" · {texts.format_clock(left_ms + 999)}" if limit_ms else ""
         whose = "Your turn" if mine else page.truncated(seat.name, 19.0, 170, bold=True)
         colour = AMBER if urgent else TEXT
         page.write(whose + time_left, bar.x, bar.y + 30, 19.0, colour, room=250, bold=True)
 
 
-def end_button(page: Page, box: Box, link: Link, shown: Position, *, mine: bool) -> None:
+def end_button(page: Page, box: Box, client: Client, shown: Position, *, mine: bool) -> None:
     """Draw the End turn button.
 
     While the player cannot move, the button is disabled and its label gives the reason, such as "Not your turn".
@@ -49,14 +49,14 @@ def end_button(page: Page, box: Box, link: Link, shown: Position, *, mine: bool)
     Args:
         page: The page to draw on.
         box: The button's bounds.
-        link: The window's connection to the game.
+        client: The window's connection to the game.
         shown: The game position that is currently on screen.
         mine: True if the local player can move.
     """
-    if link.table.phase is Phase.OVER:
+    if client.table.phase is Phase.OVER:
         page.button("results", box, "Results", "Enter", kind="main")
         return
     under = f"+{rules.income(shown, shown.seat)} dice · Space" if mine else ""
-    idle = "Spectating" if link.place < 0 else "Not your turn" if link.place in shown.owners else "Eliminated"
+    idle = "Spectating" if client.place < 0 else "Not your turn" if client.place in shown.owners else "Eliminated"
     kind, size = ("main", 20.0) if mine else ("quiet", 17.0)
     page.button("end turn", box, "End turn" if mine else idle, under, kind=kind, enabled=mine, size=size)

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 
 from demo_game.rules.palette import AMBER, GREEN, QUIET, RAISED, RED, ROW, TEXT, Colour
 from demo_game.showcase.figures import Departure, Failover, gap_at
+from demo_game.window.data.texts import format_clock
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
-from demo_game.window.member.texts import format_clock
 
 FAILOVERS_SHOWN = 6
 EVENTS_SHOWN = 5

@@ -173,7 +173,7 @@ def _for_hexhold(recipe: Recipe) -> Recipe:
         recipe,
         metadata=["failover", "trio", "cryptography", "pyglet"],  # for `showcase --report`
         excludes=_OPTIONAL_IMPORTS,
-        requires=["pyglet", "segno", "arabic_reshaper"],
+        requires=["pyglet", "arabic_reshaper"],
         extras="pack,game",
         hides_console=True,
     )

@@ -19,8 +19,8 @@ from demo_game.cli import table
 from demo_game.cli.options import read_ticket
 from demo_game.play.journal import Journal
 from demo_game.showcase.process_end import game_environment, interpreter
+from demo_game.window.data.saved import Saved
 from demo_game.window.drawing.text_order import displayed
-from demo_game.window.member.saved import Saved
 
 
 @pytest.mark.parametrize(("mark", "encoding"), [(codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF16_LE, "utf-16-le")])

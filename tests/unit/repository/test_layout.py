@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
 TESTS, LIBRARY = ROOT / "tests", ROOT / "failover"
-SUITES = ("unit", "processes", "lab", "torture", "browser", "support")
+SUITES = ("unit", "processes", "lab", "torture", "browser", "ui", "support")
 SPECIAL_FILES = {"conftest.py", "__init__.py", "__main__.py"}
 FILES = [path.relative_to(TESTS) for suite in SUITES for path in sorted((TESTS / suite).rglob("*.py"))]
 
@@ -26,8 +26,13 @@ def test_the_unit_tests_mirror_the_packages():
     assert folders == packages | {"api", "demo_game", "repository"}
 
 
+def test_the_unit_tests_of_the_game_mirror_its_packages():
+    packages = {path.parent.name for path in ROOT.glob("demo_game/*/__init__.py")}
+    assert {path.parent.name for path in TESTS.glob("unit/demo_game/*/test_*.py")} == packages
+
+
 def test_helpers_and_programs_are_apart_from_tests():
-    files = [path for path in FILES if path.name not in SPECIAL_FILES and "demo_game" not in path.parts]
+    files = [path for path in FILES if path.name not in SPECIAL_FILES]
     assert [path for path in files if is_test(path) == is_in_a_helper_folder(path)] == []
 
 

@@ -22,8 +22,8 @@ ORDERS = {
     "failover.rooms": "game bulk conversion schema state context machine host events reply link room"
     " saved invitation session opening local __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
-    "demo_game": "portability rules table replay play terminal showcase window cli __main__",
-    "demo_game.window": "macos_quit drawing member screens showcase *",
+    "demo_game": "portability rules table replay play client terminal showcase window cli __main__",
+    "demo_game.window": "macos_quit drawing data screens showcase *",
 }
 ROOT_MODULES_MAX, ROOT_PACKAGES_MAX = 10, 13
 

@@ -1,0 +1,131 @@
+"""Short labels for players, members and times, shared by all screens."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from demo_game.play.network_text import relay_problem
+from demo_game.rules.bots import Skill
+from demo_game.table.table import AWAY_MS, MISSED_MAX, Phase, Seat, Standing, Table
+
+if TYPE_CHECKING:
+    import failover
+
+FITNESS_MAX = 255
+
+
+def format_clock(ms: int) -> str:
+    """Format a duration as minutes and seconds, such as `0:28`."""
+    seconds = max(0, ms) // 1_000
+    return f"{seconds // 60}:{seconds % 60:02}"
+
+
+def seat_note(table: Table, seat: Seat, now_ms: int) -> str:
+    """Return the label shown next to a seat, such as a bot's skill or how long a player has been away.
+
+    Returns "" for a human who is playing normally.
+    """
+    if seat.skill:
+        return Skill(seat.skill).name.capitalize()
+    if seat.standing is Standing.SURRENDERED:
+        return "Gave up, bot playing"
+    if seat.standing is Standing.LEFT:
+        return "Left, bot playing"
+    if seat.away_ms:
+        away_ms = max(0, now_ms - seat.away_ms)
+        if table.on_turn is not seat:
+            return f"Away {format_clock(away_ms)}"
+        if away_ms >= AWAY_MS:
+            return f"Away {format_clock(away_ms)}, bot playing"
+        return f"Away {format_clock(away_ms)}, bot at {format_clock(AWAY_MS)}"
+    return "Bot playing" if seat.missed >= MISSED_MAX else ""
+
+
+def role_of(member: failover.MemberStatus) -> str:
+    """Return a member's role for display: `Host`, `Voter`, `Standby`, `Witness` or `Offline`."""
+    if not member.is_connected:
+        return "Offline"
+    if member.is_host:
+        return "Host"
+    return "Standby" if member.kind == "learner" else member.kind.capitalize()
+
+
+def network_problem(status: failover.Status) -> tuple[str, tuple[str, ...]]:
+    """Return a short description of the current network problem, such as "{} is offline".
+
+    The result is a format string and the member names for its `{}` placeholders. The format string is "" if there
+    is no problem.
+    """
+    gone = tuple(member.name for member in status.members if not member.is_connected)
+    if status.storage_error:
+        return "storage error", ()
+    if status.host is None:
+        return "choosing a host", ()
+    return ("{} is offline", gone) if len(gone) == 1 else (f"{len(gone)} are offline" if gone else "", ())
+
+
+def next_host(status: failover.Status) -> tuple[str, str] | None:
+    """Return (name of the likely next host, reasons for that choice), or None if there is no candidate."""
+    members = {each.member: each for each in status.members}
+    reachable = [members[m] for m in status.next_hosts if m in members and members[m].is_connected]
+    candidates = [each for each in reachable if each.member != status.host]
+    if not candidates:
+        return None
+    first = candidates[0]
+    reasons = ["up to date"]
+    if first.hint:
+        best = all(first.hint >= other.hint for other in candidates)
+        reasons.append(f"{'best fitness' if best else 'fitness'} {fitness_percent(first.hint)}%")
+    if first.round_trip_ms is not None:
+        reasons.append(f"{first.round_trip_ms:.0f} ms ping" if first.round_trip_ms >= 1 else "<1 ms ping")
+    return first.name, ", ".join(reasons)
+
+
+def relay_state(relay: failover.RelayStatus | None) -> str:
+    """Return one line about the relay for the network dialog."""
+    if relay is None:
+        return "No relay. Codes work on this network only."
+    if not relay.is_connected:
+        cause, remedy = relay_problem(relay.problem) or (relay.problem, "")
+        return f"Not connected to {relay.name}: {cause}. {remedy}".rstrip()
+    ping = f" · {relay.round_trip_ms:.0f} ms ping" if relay.round_trip_ms is not None else ""
+    return f"Relay {relay.name} · connected{ping}"
+
+
+def status_summary(status: failover.Status) -> tuple[object, ...]:
+    """Return the parts of a status that are displayed. The window redraws when this value changes."""
+    machines = (
+        (m.name, role_of(m), m.hint // 16, None if m.round_trip_ms is None else round(m.round_trip_ms))
+        for m in status.members
+    )
+    return (status.host, status.next_hosts, status.relay and status.relay.problem, *machines)
+
+
+def fitness_percent(hint: int) -> int:
+    """Convert a member's fitness score to a percentage.
+
+    The score (`MemberStatus.hint`) rates how suitable the member is as a host, from 0 to 255.
+    """
+    return round(100 * hint / FITNESS_MAX)
+
+
+def game_stage(table: Table) -> str:
+    """Return the stage of a game, such as `lobby` or `round 7`, for the list of resumable games.
+
+    `SavedGame.is_running` parses this string, so the wording must not change.
+    """
+    if table.phase is Phase.LOBBY:
+        return "lobby"
+    if table.position is None or table.phase is Phase.REVEAL:
+        return "starting"
+    return "game over" if table.phase is Phase.OVER else f"round {table.position.round}"
+
+
+def ago(seconds: float) -> str:
+    """Format an age in seconds as a relative time, such as `3 hours ago`."""
+    sizes = ((31_536_000, "year"), (2_592_000, "month"), (86_400, "day"), (3_600, "hour"), (60, "minute"))
+    for size, name in sizes:
+        count = int(seconds // size)
+        if count:
+            return f"{count} {name}{'' if count == 1 else 's'} ago"
+    return "just now"

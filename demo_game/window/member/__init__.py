@@ -1,1 +1,0 @@
-"""Connects the window to its cluster member: requests, invites, host migrations and saved data."""

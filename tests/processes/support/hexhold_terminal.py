@@ -1,0 +1,65 @@
+"""Plays Hexhold in a terminal, in a process of its own."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from demo_game.play import journal
+from demo_game.table.commands import decode_order_untrusted
+from tests.support.waiting import wait_for
+
+
+class Terminal:
+    """One player's process, which can be restarted on the same data folder."""
+
+    def __init__(self, folder: Path, name: str) -> None:
+        self._name, self._data = name, folder / name
+        self._output, self._journal = folder / f"{name}.txt", folder / f"{name}.jsonl"
+        self.process: subprocess.Popen[str] | None = None
+
+    def start(self, *arguments: str) -> None:
+        options = ["--terminal", "--name", self._name, "--data", str(self._data), "--bind", "127.0.0.1"]
+        with self._output.open("w") as output:
+            self.process = subprocess.Popen(
+                [sys.executable, "-m", "demo_game", *arguments, *options, "--report", str(self._journal)],
+                stdin=subprocess.PIPE,
+                stdout=output,
+                stderr=subprocess.STDOUT,
+                env=os.environ | {"PYTHONUTF8": "1"},
+                text=True,
+            )
+
+    def kill(self) -> None:
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait()
+            self.process.stdin.close()
+
+    def type(self, *lines: str) -> None:
+        print(*lines, sep="\n", file=self.process.stdin, flush=True)
+
+    @property
+    def output(self) -> str:
+        return self._output.read_text(encoding="utf-8", errors="replace")
+
+    def sees(self, pattern: str) -> re.Match[str]:
+        return wait_for(lambda: re.search(pattern, self.output), lambda: f"{pattern!r} in {self.output[-3_000:]}")
+
+    def applies(self, command: object) -> None:
+        """Wait until this player's member has applied and accepted `command`."""
+
+        def is_applied() -> bool:
+            records = (each for each in journal.read(self._journal) if each["kind"] == "applied")
+            orders = (bytes.fromhex(each["order"]) for each in records if each["reply"].startswith("01"))
+            return any(decode_order_untrusted(order).command == command for order in orders)
+
+        wait_for(is_applied, lambda: f"{command} after {self.output[-3_000:]}")
+
+    def continue_alone(self) -> None:
+        self.sees("type  alone  to continue")
+        self.type("alone anyway")
+        self.sees("You are continuing alone")

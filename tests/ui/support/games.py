@@ -1,0 +1,182 @@
+"""Hosts, joins and plays games in real windows."""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from demo_game.table.agreement import BROADCAST_INTERVAL_S
+from demo_game.table.machine import DIGEST_EVERY
+from demo_game.window.screens.host_banner import BANNER_S
+from tests.ui.support.screen import Screen, Window, until
+
+QUICK = ("--map", "small", "--turn", "0", "--anim", "off")
+
+
+def hosted(screen: Screen, *options: str, players: int = 3) -> Window:
+    """Host a game, and return its window once the lobby shows a short code and a ticket."""
+    window = screen.open("Ada", "host", "--players", str(players), *QUICK, *options)
+    window.sees_scene("lobby")
+    window.see(lambda f: (f["table"]["code"] and f["table"]["ticket"]) or None, "a code and a ticket")
+    return window
+
+
+def joined_by_code(screen: Screen, name: str, windows: list[Window], *options: str) -> Window:
+    """Open a window and join by typing the first window's short code, which works whichever member is the host."""
+    window = screen.open(name, "menu", "--anim", "off", *options)
+
+    def type_code() -> None:
+        code = windows[0].see(lambda f: f["table"]["code"] or None, "a code")
+        window.click("ticket")
+        window.keys("ctrl+u")
+        window.type(code.lower().replace("-", " "))
+        window.keys("Return")
+
+    joined(window, type_code)
+    return window
+
+
+def joined(window: Window, try_it: Callable[[], None]) -> None:
+    """Join from the menu with `try_it`. Retry on failure, since a host migration may interrupt the attempt."""
+    for _ in range(4):
+        window.sees_scene("menu")
+        try_it()
+        window.see(lambda f: f["scene"] != "menu" or None, "the join to start")
+        if (
+            window.see(lambda f: f["scene"] if f["scene"] != "opening" else None, "the result of the join")
+            != "menu"
+        ):
+            return
+    raise AssertionError(f"{window.name} could not join: {window.told()}")
+
+
+def started(windows: list[Window]) -> None:
+    """Mark all players as ready, and start the game from the first window."""
+    for window in windows:
+        window.see(lambda f: f["table"]["place"] >= 0 or None, "its seat")
+        window.keys("r")
+        window.sees_words("You are ready")
+    first = windows[0]
+    first.see(lambda f: "start" in f["targets"] or None, "all players to be ready")
+    first.click("start")
+    for window in windows:
+        window.sees_scene("board")
+
+
+def wait_for_votes(windows: list[Window]) -> None:
+    """Wait until every window sees all members as voters, up to a maximum of three."""
+    for window in windows:
+        window.see(lambda f: f["table"]["votes"] >= min(len(windows), 3), "all voters")
+
+
+def game_of(screen: Screen, *names: str, options: tuple[str, ...] = ()) -> list[Window]:
+    """Start a game between Ada, who creates it, and the named players, and return their windows."""
+    host = hosted(screen, *options, players=1 + len(names))
+    windows = [host]
+    for name in names:
+        windows.append(joined_by_code(screen, name, windows, *options))
+    started(windows)
+    wait_for_votes(windows)
+    return windows
+
+
+@contextmanager
+def ended(process: subprocess.Popen[str]) -> Iterator[None]:
+    """Terminate a process when the block exits."""
+    with process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+def host_of(windows: list[Window]) -> Window:
+    """Return the host's window once all windows agree on the term for a while. Load can cause extra migrations."""
+
+    def settled() -> Window | None:
+        seen = []
+        for _ in range(5):
+            hosts = [window for window in windows if window.table.get("is_host")]
+            seen.append((hosts, {window.table["term"] for window in windows}))
+            time.sleep(0.06)
+        (first, terms), agreed = seen[0], all(each == seen[0] for each in seen)
+        return first[0] if agreed and len(first) == len(terms) == 1 else None
+
+    return until(settled, lambda: f"no stable host: {[window.told() for window in windows]}")
+
+
+def turn_of(windows: list[Window]) -> Window:
+    """Return the window of the player whose turn it is."""
+
+    def on_turn() -> Window | None:
+        tables = [(window, window.table) for window in windows]
+        newest = max((table for _, table in tables), key=lambda t: (t["turn"], t["step"]))
+        return next((w for w, t in tables if t["turn"] == newest["turn"] and t["place"] == t["seat"]), None)
+
+    return until(on_turn, "it is not the turn of any of these players")
+
+
+def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float, str]:
+    """Wait until `seen_by` reports a migration away from `host`, and check its banner.
+
+    Returns the new host's name, the gap in milliseconds and the cause. Only migrations after `since`, a
+    `time.monotonic` value, count.
+    """
+
+    def look(facts: dict[str, Any]) -> list[list[Any]]:
+        moves = [move for move in facts["table"]["moves"] if move[6] > since]
+        first = next((number for number, move in enumerate(moves) if move[0] == host.name), len(moves))
+        return moves[first:]
+
+    # Under heavy load, the host may migrate again before the first new host has committed a command.
+    moves = seen_by.see(
+        lambda facts: found if (found := look(facts)) and found[-1][5] else None,
+        f"a migration away from {host.name}",
+    )
+    facts = seen_by.facts
+    if look(facts) == moves:
+        source, target, gap_ms, cause, *_ = moves[-1]
+        role = "the host again" if source == target else "now the host"
+        subject = "You are" if target == seen_by.name else f"{target} is"
+        words = f"{subject} {role} ({gap_ms:.0f} ms). No dice were rerolled."
+        if source != target:
+            verb = "timed out" if cause == "silent" else cause
+            words = f"{'You' if source == seen_by.name else source} {verb}. {words}"
+        has_expired = not facts["table"]["banner"] and time.monotonic() - moves[-1][6] >= BANNER_S
+        assert facts["table"]["banner"] == ["moved", words] or has_expired
+        assert words in [text[0] for text in facts["texts"]], "the banner is on the screen"
+    assert all(before == after for *_, before, after, _ in moves if after), f"the dice changed: {moves}"
+    _, target, gap_ms, cause, *_ = moves[0]
+    return target, gap_ms, cause
+
+
+def end_turn(window: Window, windows: list[Window]) -> None:
+    """End the turn with the space bar, and wait until all windows show the next turn."""
+    turn = window.table["turn"]
+    window.keys("space")
+    for other in windows:
+        other.see(lambda f: f["table"]["turn"] > turn or None, "the end of that turn")
+
+
+def play_on(windows: list[Window]) -> None:
+    """End as many turns as there are windows, to show that the game continues."""
+    for _ in windows:
+        end_turn(turn_of(windows), windows)
+
+
+def play_until_digests_match(windows: list[Window], headless: int = 0) -> None:
+    """End turns until every window reports that all states match, including those of `headless` players.
+
+    The state is hashed only at every `DIGEST_EVERY`-th log entry, so an idle game may have no digest to compare.
+    """
+    everyone = [len(windows) + headless] * 2
+    for _ in range(3 * DIGEST_EVERY):
+        if all(window.table["agreement"][1:] == everyone for window in windows):
+            return
+        end_turn(turn_of(windows), windows)
+        time.sleep(BROADCAST_INTERVAL_S)
+    for window in windows:
+        window.see(lambda f: f["table"]["agreement"][1:] == everyone or None, "matching digests")

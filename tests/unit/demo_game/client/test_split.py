@@ -1,0 +1,75 @@
+"""What counts as a move, and what the front ends do when the game splits."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import failover
+from demo_game.client.host_changes import HostChanges
+from demo_game.client.split import JOINING
+from demo_game.play.host_change_text import NOT_SPLIT
+from demo_game.table import commands
+from demo_game.table.commands import Order, encode_order
+from demo_game.table.machine import Hexhold
+from demo_game.table.table import Table
+from demo_game.window.screens.board import Board
+from demo_game.window.screens.host_banner import choose_banner
+from demo_game.window.screens.lobby import Lobby
+from tests.ui.support.scenes import member_id, met, played, table_of
+from tests.unit.demo_game.support.desk import Desk
+
+OTHER = met(1, "Ben").generation
+SUPERSEDED = failover.Stopped(failover.Superseded("moving"))
+REJOINED = failover.Rejoined(OTHER, OTHER, 2, "left.jsonl")
+DISCARDED = "You joined the other game. 2 moves were discarded and saved in left.jsonl"
+SPLIT = "The game has split: Ben continued separately."
+
+
+def test_only_what_a_player_chose_to_do_in_a_match_is_a_move() -> None:
+    is_move, ada = Hexhold().is_move, member_id(0)
+    for move in (commands.Attack(1, 0, 2, 3), commands.EndTurn(1, 0), commands.Surrender()):
+        assert is_move(encode_order(Order(move)), ada)
+        assert not is_move(encode_order(Order(move)), None), "a bot's move"
+    automatic = (commands.Join("Ada"), commands.Reveal(b"n"), commands.Back(b""), commands.Tick(1, 1, 1))
+    for other in (*automatic, commands.Ready(b"h"), commands.Start(), commands.Rematch(), commands.Chat("hi")):
+        assert not is_move(encode_order(Order(other)), ada)
+    assert not is_move(b"", ada) and not is_move(b"\xff" * 65_536, ada)
+
+
+def test_a_split_is_reported_until_it_ends() -> None:
+    changes, notices = HostChanges(), []
+
+    def banner_after(event: failover.Event) -> str:
+        notices.append(changes.split.on_event(event))
+        banner = choose_banner(changes, 0.0, Table())
+        return banner.text if banner else ""
+
+    assert banner_after(met(1, "Ben", is_split=False)) == "" and notices == [""]
+    assert banner_after(met(1, "Ben")) == "The game has split from Ben" and notices[-1] == SPLIT
+    assert banner_after(met(2, "Cyn")) == "The game has split from Ben and Cyn"
+    assert banner_after(met(1, "Ben", is_split=False)) == "The game has split from Cyn"
+    assert changes.split.generation == OTHER
+    assert banner_after(met(2, "Cyn", is_split=False)) == "" and notices[-1] == NOT_SPLIT
+    banner_after(met(1, "Ben"))
+    assert banner_after(SUPERSEDED) == "" and notices[-1] == JOINING
+    assert banner_after(REJOINED) == "" and notices[-1] == DISCARDED
+
+
+@pytest.mark.parametrize("screen", [Board, Lobby])
+def test_the_player_can_keep_playing_and_join_the_other_game_later(screen: Any, tmp_path: Path) -> None:
+    desk = Desk(tmp_path)
+    client: Any = played(table_of(2, 20))
+    client.rejoin = lambda: setattr(client, "is_rejoining", True)
+    client.host_changes.split.on_event(met(1, "Ben"))
+    desk.game.client = client
+    desk.game.show(screen(desk.game))
+    desk.press("split")
+    desk.press("play on")
+    assert not client.is_rejoining and not desk.game.overlays
+    desk.keys("j")
+    desk.press("rejoin")
+    desk.game.step()
+    assert "Joining the other game…" in [getattr(item, "text", "") for item in desk.page().items]
