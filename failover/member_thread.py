@@ -170,8 +170,8 @@ class MemberThread(Generic[View]):
                     self._unread.append(member.poll)
                     if not self._thread.opened.done():
                         on_open(None)
-                    elif (wake := self._options.get("wake")) is not None:
-                        wake()  # the member's first events were queued before `poll` could return them
+                    else:  # the member's first events were queued before `poll` could return them
+                        EventQueue(self._options.get("wake")).wake()
                     self._begin_deferred(then=[])
                     await trio.sleep_forever()
                 finally:

@@ -60,6 +60,10 @@ class EventQueue:
             elif len(self._events) >= EVENTS_MAX:
                 self._make_room(event)
             self._events.append(event)
+        self.wake()
+
+    def wake(self) -> None:
+        """Call the callbacks that wake the reader."""
         for wake in self._wakes:
             try:
                 wake()
