@@ -141,8 +141,8 @@ def main() -> None:
     Options given without a command apply to `menu`, for example: demo-game --name Ada --size 960x540
     """
     handle_console_close()
-    for stream in (sys.stdout, sys.stderr):
-        # Replace unencodable characters instead of raising an error. If the output is piped, its encoding might
-        # not support every character in a player's name.
+    for stream in (sys.stdin, sys.stdout, sys.stderr):
+        # Replace invalid characters instead of raising an error. The encoding of a pipe might not support every
+        # character in a player's name, or differ from that of the piped text.
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="replace")

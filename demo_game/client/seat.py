@@ -88,7 +88,7 @@ class SeatKeeper:
                 if self.next_command(table_of(member)) != command:
                     continue  # the game state changed during the delay, so choose the command again
             reply = None
-            with suppress(failover.OutcomeUnknown, failover.Refused, failover.NotHost):
+            with suppress(failover.OutcomeUnknown, failover.Refused, failover.NotHost, ValueError):
                 reply = await send(member, command, self.journal, player.number)
             replied_at = trio.current_time()
             if is_setup:

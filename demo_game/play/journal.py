@@ -10,6 +10,7 @@ coarse: on Windows before Python 3.13, it advances in steps of 15.6 ms.
 from __future__ import annotations
 
 import json
+import threading
 import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -23,6 +24,7 @@ class Journal(Observer):
 
     def __init__(self, out: TextIO | None = None) -> None:
         self._out = out
+        self._lock = threading.Lock()
         if out is not None and out.seekable():
             out.write("\n")  # start a new line, in case a killed process left the last line incomplete
 
@@ -34,10 +36,11 @@ class Journal(Observer):
             self._out.close()
 
     def write(self, kind: str, **what: object) -> None:
-        """Append a timestamped record and flush it."""
+        """Append a timestamped record and flush it. Any thread may call this."""
         if self._out is not None:
-            self._out.write(json.dumps({"kind": kind, "time": time.perf_counter(), **what}) + "\n")
-            self._out.flush()
+            with self._lock:
+                self._out.write(json.dumps({"kind": kind, "time": time.perf_counter(), **what}) + "\n")
+                self._out.flush()
 
     def applied(self, entry: Applied) -> None:
         """Record a log entry that this member applied."""

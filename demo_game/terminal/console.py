@@ -27,10 +27,12 @@ from demo_game.portability import stdin_is_terminal
 from demo_game.table.commands import Back
 from demo_game.table.table import Phase
 from demo_game.terminal.board_text import Scene, render, top_line
-from demo_game.terminal.session import run_client
+from demo_game.terminal.session import TICK_S, run_client
 from demo_game.terminal.typed_commands import parse_command
 
 LINES_KEPT = 2
+TYPED_MAX = 100
+"""How many lines are read ahead of the game. A longer script waits in its pipe."""
 BANNER_S = 6.0
 BOARD_SIZE_MIN = 80, 20
 _SAVE_CURSOR_AND_GO_HOME, _RESTORE_CURSOR = "\x1b7\x1b[H", "\x1b8"
@@ -86,6 +88,8 @@ class Terminal:
             while line := sys.stdin.readline():
                 is_interactive = True
                 self.typed.append(line.removeprefix("\ufeff"))
+                while len(self.typed) >= TYPED_MAX:
+                    time.sleep(TICK_S)
         if is_interactive:
             self.typed.append("quit")
 

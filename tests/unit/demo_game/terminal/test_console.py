@@ -132,9 +132,11 @@ def test_the_turn_timer_counts_down_without_erasing_the_typed_line(monkeypatch):
 @pytest.mark.slow
 def test_a_solo_game_shows_and_uses_its_own_options(tmp_path):
     options = ("--terminal", "--turn", "20", "--map", "small", "--bind", "127.0.0.1", "--data", str(tmp_path))
-    result = CliRunner().invoke(main, ["solo", *options], input="help\nquit\n")
+    result = CliRunner().invoke(main, ["solo", *options], input=b"\xef\xbb\xbfhelp\r\n\xff\nquit\n")
     assert result.exit_code == 0 and re.search(r"Your turn +(19|20) s", result.output)
-    assert "45 s" not in result.output
+    assert (
+        "45 s" not in result.output and "Commands: ready" in result.output and "Unknown command" in result.output
+    )
 
 
 class Unreadable(io.StringIO):
