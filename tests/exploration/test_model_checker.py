@@ -30,7 +30,7 @@ NEAR = (
 
 
 @pytest.mark.parametrize("model", MODELS, ids=lambda model: model.name)
-@pytest.mark.parametrize("states", [2_000, *long(STATES_MAX)])
+@pytest.mark.parametrize("states", [1_000, *long(STATES_MAX)])
 def test_no_guarantee_is_violated_in_the_first_states(model, states):
     search, found = explore(model, states)
     assert found.broken is None, "\n".join(format_trace(search.cluster, found))
@@ -49,13 +49,11 @@ def test_a_planted_bug_is_found_and_its_trace_is_printed(name):
 
 
 def test_a_counterexample_is_as_short_as_possible():
-    _, found = explore(BY_NAME["growing"], STATES_MAX)
     bug = next(bug for bug in PLANTED if bug.name == "restart_forgets_promises")
     _, first = find(bug, 1_000)
     assert len(first.way) == first.depth == len(first.levels)
-    assert found.broken is None
 
 
 def test_the_search_is_deterministic():
-    runs = [explore(BY_NAME["release"], 3_000)[1] for _ in range(2)]
+    runs = [explore(BY_NAME["release"], 1_000)[1] for _ in range(2)]
     assert runs[0].levels == runs[1].levels

@@ -128,14 +128,14 @@ def test_expected_faults_that_never_occurred_are_reported():
 
 def test_seeds_can_run_in_several_processes(command, tmp_path):
     path = tmp_path / "sums.json"
-    assert command("--seeds", "4", "--jobs", "2", "--seconds", "1", "--json", str(path)) == 0
+    assert command("--seeds", "4", "--level", "core", "--jobs", "2", "--seconds", "1", "--json", str(path)) == 0
     assert json.loads(path.read_text())["seeds"] == 4
 
 
 def test_the_stack_level_can_be_selected(command, tmp_path):
     path = tmp_path / "sums.json"
-    assert command("--seeds", "2", "--level", "stack", "--seconds", "3", "--json", str(path)) == 0
-    assert json.loads(path.read_text())["seeds_by_level"] == {"stack": 2}
+    assert command("--seeds", "1", "--level", "stack", "--seconds", "1", "--json", str(path)) == 0
+    assert json.loads(path.read_text())["seeds_by_level"] == {"stack": 1}
 
 
 @pytest.mark.parametrize(

@@ -23,6 +23,7 @@ from tests.simulation.support.scenarios import (
     quiet,
     remove,
 )
+from tests.support.tiers import long
 
 
 def ticket_of(world: SimulatedCluster, computer: Computer, **options: Any) -> str:
@@ -52,7 +53,7 @@ def through(ticket: str, computer: Computer) -> str:
 
 
 @pytest.mark.parametrize("uses", [1, 2])
-@pytest.mark.parametrize("crash_after_s", [None, 0.003, 0.006, 0.01, 0.02])
+@pytest.mark.parametrize("crash_after_s", [None, 0.006, *long(0.003, 0.01, 0.02)])
 def test_concurrent_joiners_through_different_members_cannot_exceed_a_tickets_uses(uses, crash_after_s):
     with SimulatedCluster(f"two joiners {uses} {crash_after_s}", quiet()) as world:
         players = play(world, 5)

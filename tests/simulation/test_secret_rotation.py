@@ -27,6 +27,7 @@ from tests.simulation.support.scenarios import (
     quiet,
     remove,
 )
+from tests.support.tiers import long
 
 
 def epochs_in_log(process: Process) -> list[int]:
@@ -45,7 +46,7 @@ def forget_channels(one: Computer, others: list[Computer]) -> None:
         here.process.node.engine._peers._members[there.member].channels.close()
 
 
-@pytest.mark.parametrize("removals", [1, 3])
+@pytest.mark.parametrize("removals", [3, *long(1)])
 @pytest.mark.parametrize("how", ["crashed", "cut off"])
 def test_a_member_that_missed_removals_can_reconnect(removals, how):
     with SimulatedCluster(f"slept {removals} {how}", quiet()) as world:
@@ -73,7 +74,7 @@ def test_a_member_that_missed_removals_can_reconnect(removals, how):
         assert heard == [b"1"]
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", [0, *long(1, 2, 3)])
 def test_a_removed_member_never_receives_the_new_secrets_even_if_it_votes_on_its_removal(seed):
     with SimulatedCluster(f"never reach {seed}", quiet()) as world:
         ada, ben, dan = play(world, 3)

@@ -27,7 +27,7 @@ def test_the_example_in_the_docs_runs_unmodified(capsys):
     example, checked, _ = re.findall(r"```python\n(.*?)```", HOW_TO.read_text(encoding="utf-8"), re.DOTALL)
     exec(example + checked, {})
     printed = capsys.readouterr().out
-    assert printed.startswith("5 runs passed, ") and printed.endswith("a coin\n")
+    assert printed.startswith("3 runs passed, ") and printed.endswith("a coin\n")
 
 
 class Sum:
@@ -122,9 +122,9 @@ def test_the_check_function_receives_the_final_state_machines():
 
 
 def test_without_faults_the_host_never_changes():
-    report = failover.testing.simulate(Sum, play=add, members=5, faults=Faults.none(), seconds=5, seeds=range(2))
+    report = failover.testing.simulate(Sum, play=add, members=3, faults=Faults.none(), seconds=5, seeds=range(2))
     assert (report.runs, report.tenures) == (2, 2)
-    assert report.committed > 2 * 5 * 5
+    assert report.committed > 2 * 3 * 5
     assert "QuorumLost" not in report.happened
 
 

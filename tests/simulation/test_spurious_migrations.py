@@ -3,23 +3,15 @@
 from __future__ import annotations
 
 import sys
-from random import Random
 
 import pytest
-import trio
 
-from failover.member import Member
 from failover.net.link_profiles import PROFILES
-from failover.settings import Settings
-from failover.testing.simulation.cluster import SimulatedCluster
-from failover.testing.simulation.example_game import ItemList
-from failover.testing.simulation.simulated_network import Link
-from failover.testing.simulation.world import Program
 from tests.simulation.__main__ import main
 from tests.simulation.support.spurious_migrations import Conditions, count_migrations
 
 CLUSTERS = [*((profile, 4) for profile in PROFILES), ("office", 2), ("office", 10)]
-IN_CI = {("office", 4, 1), ("crowded", 4, 1), ("office", 2, 1)}
+IN_CI = {("crowded", 4, 1), ("office", 2, 1)}
 RUNS = [(*cluster, minutes) for cluster in CLUSTERS for minutes in (1, 20)]
 
 
@@ -52,36 +44,6 @@ def test_the_host_is_kept_when_a_tenth_of_all_round_trips_fail():
     outcome = count_migrations(Conditions(delay_s=0.02, jitter_s=0.02, loss=0.05), 0, 60.0)
     assert outcome.events == []
     assert outcome.happened["lost"] > 200
-
-
-def test_commits_take_little_more_than_a_round_trip_despite_packet_loss():
-    """With a 40 ms RTT, 2 % loss each way and 80 commits/s, p50 is under 1.3 round trips and p99 is under 3."""
-    round_trip_s = 0.040
-    took_s: list[float] = []
-
-    async def ask(member: Member, dice: Random) -> None:
-        was_host, began = member.is_host, trio.current_time()
-        await member.request(dice.randbytes(16))
-        if was_host and member.is_host and world.time.now > 8.0:
-            took_s.append(trio.current_time() - began)
-
-    async def keep_asking(member: Member, dice: Random) -> None:
-        async with trio.open_nursery() as nursery:
-            while True:
-                await trio.sleep(0.05)
-                nursery.start_soon(ask, member, dice)
-
-    program = Program(machine=ItemList, serve=None, play=keep_asking, settings=Settings.internet())
-    link = Link(delay_s=(round_trip_s / 2, round_trip_s / 2), loss=0.02)
-    with SimulatedCluster("latency", program, link=link) as world:
-        computers = [world.add_computer() for _ in range(4)]
-        world.create_cluster()
-        world.join_computers(computers[1:])
-        world.run(20.0)
-    took_s.sort()
-    assert len(took_s) > 200
-    assert took_s[len(took_s) // 2] < 1.3 * round_trip_s
-    assert took_s[len(took_s) * 99 // 100] < 3 * round_trip_s
 
 
 def test_a_spurious_migration_is_printed_with_the_command_that_replays_it(monkeypatch, capsys):

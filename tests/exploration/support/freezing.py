@@ -71,8 +71,13 @@ REMEMBERED_S = {
 OBJECT, AGAIN, VALUE, LIST, DEQUE, DICT, SET, TUPLE = range(8)
 MAKERS: dict[int, Callable[..., Any]] = {LIST: list, DEQUE: deque, SET: set, TUPLE: tuple}
 
-Field = tuple[str, bool, float]
-"""A field's name, whether it holds timestamps, and the limit to which past timestamps are clamped."""
+PLAIN = frozenset((type(None), bool, int, bytes))
+"""Types that are stored as they are. Most fields have one, so skipping the recursion for them saves much time."""
+
+Field = tuple[str, float | None, bool]
+"""A field's name, the limit to which its past timestamps are clamped (None if it holds no timestamps), and whether
+it may hold floats.
+"""
 
 
 class Freezer:
@@ -83,6 +88,7 @@ class Freezer:
         self._numbers: dict[tuple[type, Hashable], int] = {}
         self._classes: list[type] = []
         self._fields: dict[type, tuple[Field, ...]] = {}
+        self._interned_types: set[type] = set()
         self._shift_s = 0.0
 
     def freeze(self, member: object) -> bytes:
@@ -108,13 +114,15 @@ class Freezer:
         return self._values[number]
 
     def _frozen(self, thing: Any, seen: dict[int, int], floor: float | None) -> Any:
+        if type(thing) in self._interned_types:
+            return (VALUE, self.number(thing))
+        if type(thing) in self._fields:
+            return self._frozen_object(thing, seen)
         match thing:
             case None | bool() | int() | bytes():
                 return thing
             case float():
                 return round(thing, 6) + 0.0 if floor is None else max(round(thing, 6) + 0.0, floor)
-            case frozenset() | Enum() | FunctionType():
-                return (VALUE, self.number(thing))
             case tuple() | list() | deque():
                 tag = {tuple: TUPLE, list: LIST, deque: DEQUE}[type(thing)]
                 return (tag, *[self._frozen(item, seen, floor) for item in thing])
@@ -126,7 +134,10 @@ class Freezer:
                 seen[id(thing)] = len(seen)
                 keys = sorted(((self._frozen(key, seen, None), key) for key in thing), key=repr)
                 return (DICT, *[(frozen, self._frozen(thing[key], seen, floor)) for frozen, key in keys])
-        if is_dataclass(thing) and isinstance(thing, Hashable):
+        if isinstance(thing, frozenset | Enum | FunctionType) or (
+            is_dataclass(thing) and isinstance(thing, Hashable)
+        ):
+            self._interned_types.add(type(thing))
             return (VALUE, self.number(thing))
         return self._frozen_object(thing, seen)
 
@@ -136,25 +147,27 @@ class Freezer:
         seen[id(thing)] = len(seen)
         fields = self._fields_of(thing)
         assert not hasattr(thing, "__dict__") or len(vars(thing)) == len(fields), f"fields of {type(thing)} vary"
-        values = [
-            self._frozen(getattr(thing, name), seen, floor if timed else None) for name, timed, floor in fields
-        ]
+        values = []
+        for name, floor, may_hold_floats in fields:
+            value = getattr(thing, name)
+            if type(value) not in PLAIN:
+                assert may_hold_floats or not _holds_floats(value), (
+                    f"float field {type(thing).__name__}.{name} is unknown; add it to TIMES or DURATIONS"
+                )
+                value = self._frozen(value, seen, floor)
+            values.append(value)
         return (OBJECT, self._classes.index(type(thing)), *values)
 
     def _fields_of(self, thing: object) -> tuple[Field, ...]:
         cls = type(thing)
         if cls not in self._fields:
             names = sorted(vars(thing)) if hasattr(thing, "__dict__") else list(cls.__slots__)  # type: ignore[attr-defined]
-            times = TIMES.get(cls.__name__, ())
+            times, durations = TIMES.get(cls.__name__, ()), DURATIONS.get(cls.__name__, ())
+            floors = {name: REMEMBERED_S.get((cls.__name__, name), JUST_PASSED) for name in times}
             self._fields[cls] = tuple(
-                (name, name in times, REMEMBERED_S.get((cls.__name__, name), JUST_PASSED)) for name in names
+                (name, floors.get(name), name in times or name in durations) for name in names
             )
             self._classes.append(cls)
-        for name, is_time, _ in self._fields[cls]:
-            if not is_time and name not in DURATIONS.get(cls.__name__, ()):
-                assert not _holds_floats(getattr(thing, name)), (
-                    f"float field {cls.__name__}.{name} is unknown; add it to TIMES or DURATIONS"
-                )
         return self._fields[cls]
 
     def _thawed(self, state: Any, made: list[Any], is_time: bool) -> Any:
@@ -169,8 +182,10 @@ class Freezer:
             cls = self._classes[state[1]]
             thing = cls.__new__(cls)
             made.append(thing)
-            for (name, timed, _), value in zip(self._fields[cls], state[2:], strict=True):
-                setattr(thing, name, self._thawed(value, made, timed))
+            for (name, floor, _), value in zip(self._fields[cls], state[2:], strict=True):
+                setattr(
+                    thing, name, value if type(value) in PLAIN else self._thawed(value, made, floor is not None)
+                )
             return thing
         if tag == DICT:
             made.append(table := {})

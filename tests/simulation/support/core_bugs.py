@@ -63,7 +63,7 @@ def lease_is_counted_from_the_answer(patch):
     patch.setattr(LeaderRole, "_on_heartbeat_response", count_late)
 
 
-@shows_in("ordinary")
+@shows_in("ordinary", first_seed=1)
 def heartbeats_sent_are_never_forgotten(patch):
     def begin_round(self, now, asked_s):
         self.round += 1
@@ -322,12 +322,12 @@ def membership_counts_when_committed(patch):
     patch.setattr(Log, "membership", property(membership, lambda self, value: None), raising=False)
 
 
-@shows_in("ordinary")
+@shows_in("ordinary", first_seed=13)
 def joint_membership_counts_the_new_half_alone(patch):
     patch.setattr(Membership, "voter_sets", lambda self: (self.voters,))
 
 
-@shows_in("ordinary")
+@shows_in("ordinary", first_seed=4)
 def snapshot_holds_an_uncommitted_membership(patch):
     patch.setattr(Log, "membership_at", lambda self, index: self._memberships[-1])
 

@@ -125,17 +125,17 @@ ALL_CRASH = Faults(every_s=0.5, strokes=frozenset({FaultKind.CRASH_ALL}))
 
 STACK_BUGS = (
     Bug(clock_is_read_before_the_socket, STACK, 2),
-    Bug(read_numbers_restart_at_one, STACK),
+    Bug(read_numbers_restart_at_one, STACK, 15),
     Bug(witness_hosts, STACK, 0, {"members": 2, "witness": True}),
     Bug(votes_while_promised, STACK, 2, {"members": 3, "faults": PAUSES}),
     Bug(restart_forgets_promises, STACK, 0, {"members": 3, "faults": ALL_CRASH}),
     Bug(any_exit_notice_is_believed, STACK),
     Bug(reply_before_commit, STACK),
-    Bug(read_waits_for_nothing, STACK),
+    Bug(read_waits_for_nothing, STACK, 10),
     Bug(answers_before_they_are_stored, STACK),
     Bug(incarnation_is_not_stored, STACK),
     Bug(keys_are_forgotten, STACK, 1),
     Bug(snapshot_is_restored_one_too_early, STACK, 1),
     Bug(end_of_tenure_is_not_told, STACK, 1),
-    Bug(host_does_not_check_its_lease, STACK, 2, {"members": 3, "faults": PAUSES}),
+    Bug(host_does_not_check_its_lease, STACK, 19, {"members": 3, "faults": PAUSES}),
 )
