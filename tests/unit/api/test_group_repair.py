@@ -16,7 +16,7 @@ from failover.net.addresses import Address
 from failover.net.secrets import SECRETS_MAX
 from failover.node import group_members
 from tests.support.tiers import by_tier
-from tests.unit.api.test_groups import PLACES, SECRET, Disk, Machines
+from tests.unit.api.support.group_machines import PLACES, SECRET, Disk, Machines
 from tests.unit.support.world import in_virtual_time, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)

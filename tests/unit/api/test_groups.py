@@ -3,91 +3,19 @@
 from __future__ import annotations
 
 import random
-from collections import deque
-from contextlib import suppress
 from functools import partial
 
 import pytest
 import trio
 
 import failover
-from failover.net.addresses import Address
 from failover.node import group_members
-from failover.node.bootstrap.group import FIRST_BYTES
 from failover.storage.memory import MemoryStorage
 from tests.support.tiers import by_tier, long
-from tests.unit.support.world import AirTransport, World, host_of, in_virtual_time, until, voters
+from tests.unit.api.support.group_machines import PLACES, SECRET, Disk, Machines
+from tests.unit.support.world import in_virtual_time, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
-
-PLACES = tuple(Address(f"10.1.0.{number}", 7700) for number in range(1, 8))
-SECRET = b"s" * 16
-
-
-class GroupAir(AirTransport):
-    """Routes bootstrap datagrams to a separate queue, as the real socket does."""
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.bootstrap_datagrams = deque()
-
-    def receive_nowait(self):
-        while (received := super().receive_nowait()) is not None and received[0][:1] in FIRST_BYTES:
-            self.bootstrap_datagrams.append(received)
-        return received
-
-
-class Disk(MemoryStorage):
-    """Stands in for a durable storage. A subclass is needed because members treat `MemoryStorage` as volatile."""
-
-
-class Machines:
-    """Several computers that share a cluster file and keep their storages across restarts."""
-
-    def __init__(self, world: World, count: int, **group) -> None:
-        self.world, self.count = world, count
-        world.air.kind = GroupAir
-        self.group = failover.Group(**{"addresses": tuple(map(str, PLACES[:count])), "secret": SECRET} | group)
-        self.storages = [Disk() for _ in range(count)]
-        self.running = {}
-
-    async def start(self, number, **options):
-        options = {"group": self.group, "name": f"machine {number}", "at": PLACES[number]} | options
-        with trio.fail_after(120):  # a computer waits forever for a cluster that never admits it
-            self.running[number] = await self.world.open(
-                storage=self.storages[number], settings=failover.Settings.steady(), **options
-            )
-
-    async def keep(self, number):
-        """Keep a member running, and replace its storage after `FoundedElsewhere`, as `failover run` does."""
-        with suppress(failover.FoundedElsewhere):  # an earlier bootstrap was interrupted
-            await self.start(number)
-            player = self.running[number]
-            async for event in player.member.events():
-                if isinstance(event, failover.Stopped):
-                    assert isinstance(event.error, failover.FoundedElsewhere)
-            await player.close()
-        self.storages[number] = Disk()
-        await self.keep(number)
-
-    async def start_all(self, numbers, pause_s=0.0):
-        async with trio.open_nursery() as nursery:
-            for number in numbers:
-                nursery.start_soon(self.start, number)
-                await trio.sleep(pause_s)
-
-    def host(self):
-        return host_of(self.running.values())
-
-    def agree(self):
-        hosts = {player.member.status().host for player in self.running.values()}
-        return len(hosts) == 1 and None not in hosts
-
-    def clusters(self):
-        return {storage.identity().cluster for storage in self.storages if storage.identity() is not None}
-
-    def names(self):
-        return sorted(each.name for each in self.host().member.status().members)
 
 
 @pytest.mark.parametrize("count", [3, 1, 2, *long(4, 5, 7)])
@@ -272,13 +200,13 @@ def founded_before(storage):
     from failover.node.bootstrap.group_contact import NOTE_FOUNDING
     from failover.node.bootstrap.static_bootstrap import StaticBootstrap
     from failover.state.log_records import MemberInfo
-    from tests.unit.api.test_joint_bootstrap import KEYS
 
-    infos = tuple(MemberInfo(MemberId(public_key(key)), "early", ()) for key in KEYS[:3])
+    keys = [bytes([number]) * 32 for number in (1, 2, 3)]
+    infos = tuple(MemberInfo(MemberId(public_key(key)), "early", ()) for key in keys)
     secrets = Secrets(1, SecretKey(b"p" * 32), SecretKey(b"e" * 32))
     founding = StaticBootstrap(ClusterId(b"c" * 16), Generation(b"g" * 16), secrets, Term(7), infos)
     storage.set_note(NOTE_FOUNDING, BOOTSTRAP_CODEC.encode(ClusterCreated(founding)))
-    founding.write_to(storage, KEYS[0], 0.1)
+    founding.write_to(storage, keys[0], 0.1)
     return storage.identity()
 
 

@@ -16,7 +16,6 @@ from failover.net.relay.server import STARTING_S, RelayServer
 from failover.net.relay.serving import handle_batch
 from failover.net.tickets import Ticket
 from tests.support.tiers import long
-from tests.unit.api.test_short_codes import lan  # noqa: F401 - a fixture
 from tests.unit.support.world import (
     Air,
     Ledger,
@@ -28,7 +27,6 @@ from tests.unit.support.world import (
     voters,
 )
 
-# ruff: noqa: F811 - the tests request the imported fixture by its name
 pytestmark = [pytest.mark.trio(run=in_virtual_time), pytest.mark.usefixtures("lan")]
 
 

@@ -15,11 +15,9 @@ from failover.net.lan.short_code_server import GUESS_INTERVAL_S
 from failover.net.peers import Peers
 from failover.net.tickets import Ticket
 from failover.node.discovery.shared_codes import CODES_MAX
-from tests.unit.api.test_short_codes import MemoryLan, lan, listed  # noqa: F401 - `lan` is a fixture
-from tests.unit.api.test_ticket_contacts import move
-from tests.unit.support.world import Ledger, Player, World, host_of, in_virtual_time, until
+from tests.unit.support.memory_lan import MemoryLan, listed
+from tests.unit.support.world import Ledger, Player, World, host_of, in_virtual_time, move, until
 
-# ruff: noqa: F811 - the tests request the imported fixture by its name
 pytestmark = [pytest.mark.trio(run=in_virtual_time), pytest.mark.usefixtures("lan")]
 
 SETTLE_S = 10.0

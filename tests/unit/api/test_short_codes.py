@@ -15,18 +15,10 @@ from failover.net.lan import lan_sockets
 from failover.net.lan.lan_sockets import UdpLanSockets
 from failover.net.lan.short_code_exchange import LISTED
 from tests.support.waiting import DEADLINE_S, wait_for
-from tests.unit.support.memory_lan import MemoryLan, MemoryLanSockets
+from tests.unit.support.memory_lan import MemoryLanSockets, listed
 from tests.unit.support.world import Air, Ledger, World, in_virtual_time, until
 
 IN_VIRTUAL_TIME = pytest.mark.trio(run=in_virtual_time)
-
-
-@pytest.fixture
-def lan(monkeypatch):
-    """Patch `Surroundings` so that the members that `World` opens use an in-memory LAN."""
-    lan, original = MemoryLan(), failover.Surroundings
-    monkeypatch.setattr(failover, "Surroundings", lambda **given: original(open_rendezvous=lan.open, **given))
-    return lan
 
 
 @IN_VIRTUAL_TIME
@@ -173,11 +165,6 @@ async def test_secrets_never_appear_in_logs_announcements_or_reprs(lan, caplog):
 
 
 # Listed games.
-
-
-async def listed(lan) -> list[tuple[str, str]]:
-    games = await failover.listed_games(surroundings=failover.Surroundings(clock=trio.current_time))
-    return [(game.title, game.code) for game in games]
 
 
 @IN_VIRTUAL_TIME

@@ -7,20 +7,11 @@ from dataclasses import replace
 import pytest
 import trio
 
-from failover.net.addresses import Address
 from failover.net.host_names import parse_claimed
 from failover.net.tickets import Contact, Ticket
-from tests.unit.api.test_short_codes import lan  # noqa: F401 - a fixture
-from tests.unit.support.world import Player, World, in_virtual_time
+from tests.unit.support.world import in_virtual_time, move
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
-
-
-def move(world: World, player: Player, ip: str) -> None:
-    """Give a running member a new address, and make its old one unreachable."""
-    transport = world.air._ends.pop(player.address)
-    transport.address = player.address = Address(ip, player.address.port)
-    world.air._ends[player.address] = transport
 
 
 @pytest.mark.parametrize("inviter", [0, 4], ids=["host", "follower"])

@@ -19,8 +19,8 @@ from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, MemberInfo, NewSecrets, OpenInvite, RemoveMember
 from failover.state.replica import Replica
 from tests.support.waiting import DEADLINE_S
-from tests.unit.node.test_membership import SECRETS, A, B, C, apply
-from tests.unit.support.tally import member, new_replica, until
+from tests.unit.node.support.log_entries import SECRETS, B, C, apply
+from tests.unit.support.tally import A, member, new_replica, until
 
 pytestmark = pytest.mark.virtual_time
 

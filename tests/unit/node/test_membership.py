@@ -10,45 +10,25 @@ import trio
 
 import failover
 from failover.errors import StorageFailed
-from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
+from failover.ids import ClusterId, Generation, MemberId
 from failover.messages import WIRE, JoinAccepted, JoinRequest
 from failover.net.frames import MESSAGE_SIZE_MAX
-from failover.net.secrets import Secrets
 from failover.node.membership.joiners import Joiners
-from failover.raft.membership import Membership
-from failover.raft.messages import Entry
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
-    ACTIONS,
-    RECORDS,
     Admit,
-    AppCommand,
     Caller,
     MemberInfo,
     OpenInvite,
     RemoveMember,
-    SystemAction,
-    SystemCommand,
     UpdateAddresses,
     Versions,
 )
-from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
+from tests.unit.node.support.log_entries import SECRETS, B, C, apply
 from tests.unit.support.tally import A, member, new_replica, until, voters
 
 pytestmark = pytest.mark.virtual_time
-
-SECRETS = Secrets(1, bytes(32), bytes(32))
-B, C = (MemberId(letter * 32) for letter in (b"b", b"c"))
-
-
-def apply(replica: Replica, caller: Caller | None, what: bytes | SystemAction, *voters: MemberId) -> bytes | None:
-    record: object = (
-        AppCommand(0, caller, what) if isinstance(what, bytes) else SystemCommand(0, caller, ACTIONS.encode(what))
-    )
-    membership = Membership(voters=frozenset(voters)) if voters else None
-    index = LogIndex(replica.applied_index + 1)
-    return replica.apply(Entry(index, Term(1), RECORDS.encode(record), membership))
 
 
 def test_a_duplicate_request_from_a_removed_member_is_not_applied_again() -> None:

@@ -1,6 +1,6 @@
 """How many failures a set of voters survives over the actual paths, and the voters that are selected as a result.
 
-Clusters are written as in test_voter_selection.py, and a link is written as the letters of its two ends.
+Clusters are written as in support/cluster_notation.py, and a link as the letters of its two ends.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from failover.ids import MemberId
 from failover.raft.connectivity import FULLY_CONNECTED, Connectivity, failures_survived
 from failover.raft.membership import Membership
 from failover.raft.policy.voter_selection import best_connected, fitness_swap, voters_wanted
-from tests.unit.raft.test_voter_selection import AS_IT_IS, cluster
+from tests.unit.raft.support.cluster_notation import AS_IT_IS, cluster
 
 
 def links(text):

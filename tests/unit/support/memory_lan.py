@@ -6,6 +6,7 @@ from collections import deque
 
 import trio
 
+import failover
 from failover.net.addresses import Address
 
 
@@ -49,3 +50,9 @@ class MemoryLanSockets:
 
     def close(self) -> None:
         self.is_open = False
+
+
+async def listed(lan: MemoryLan) -> list[tuple[str, str]]:
+    """Return the title and the code of each listed game."""
+    games = await failover.listed_games(surroundings=failover.Surroundings(clock=trio.current_time))
+    return [(game.title, game.code) for game in games]

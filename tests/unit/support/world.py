@@ -296,3 +296,10 @@ async def settled(players: list[Player]) -> None:
     await until(is_settled)
     await trio.sleep(0.2)  # the voter count changes as soon as joint consensus begins, so let it finish
     await until(is_settled)
+
+
+def move(world: World, player: Player, ip: str) -> None:
+    """Give a running member a new address, and make its old one unreachable."""
+    transport = world.air._ends.pop(player.address)
+    transport.address = player.address = Address(ip, player.address.port)
+    world.air._ends[player.address] = transport
