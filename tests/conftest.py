@@ -7,7 +7,7 @@ import inspect
 import os
 import random
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from pathlib import Path
 
@@ -55,10 +55,16 @@ def _asks_for_virtual_time(item: pytest.Item) -> bool:
     return any(mark.name == "virtual_time" or "run" in mark.kwargs for mark in item.iter_markers())
 
 
-def pytest_collection_finish() -> None:
-    """Exclude the thousands of collected tests from all later garbage collections."""
-    gc.collect()
-    gc.freeze()
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the garbage collector away from the thousands of collected tests, both now and later."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
+        gc.collect()
+        gc.freeze()
 
 
 @pytest.fixture(scope="session", autouse=True)

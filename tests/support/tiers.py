@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+import hypothesis
 import pytest
 
 
@@ -17,3 +18,11 @@ def by_tier(count: int, values: Iterable[Any]) -> list[Any]:
 def long(*values: Any) -> list[Any]:
     """Return values for `parametrize` that only `python -m tests --long` runs."""
     return [pytest.param(value, marks=pytest.mark.long) for value in values]
+
+
+def examples(count: int) -> int:
+    """Return `max_examples` for a property test that tries `count` examples in CI.
+
+    The number follows the Hypothesis profile, so the quick tier tries fewer and the `explore` profile more.
+    """
+    return count * hypothesis.settings().max_examples // hypothesis.settings.get_profile("default").max_examples

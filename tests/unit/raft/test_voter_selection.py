@@ -16,6 +16,7 @@ from failover.raft.membership import Membership
 from failover.raft.policy.ranking import MemberHealth
 from failover.raft.policy.voter_selection import VOTERS_MAX, fitness_swap, fitter_host, voters_wanted
 from failover.raft.quorum import majority, survivable
+from tests.support.tiers import examples
 from tests.unit.raft.support.cluster_notation import AS_IT_IS, cluster
 
 
@@ -223,7 +224,7 @@ def here(membership: Membership, me: MemberId, seen: dict[MemberId, MemberHealth
 
 
 @given(clusters(), st.booleans())
-@settings(max_examples=600)
+@settings(max_examples=examples(600))
 def test_no_decision_reduces_fault_tolerance(text, may_swap):
     membership, me, seen = cluster(text)
     swap = fitness_swap(membership, me=me, health=seen, margin=48) if may_swap else None
@@ -234,7 +235,7 @@ def test_no_decision_reduces_fault_tolerance(text, may_swap):
 
 
 @given(clusters(most_voters=9))
-@settings(max_examples=600)
+@settings(max_examples=examples(600))
 def test_no_member_is_removed_and_the_leader_stays_a_voter(text):
     membership, me, seen = cluster(text)
     wanted = voters_wanted(membership, me=me, health=seen)
@@ -247,7 +248,7 @@ def test_no_member_is_removed_and_the_leader_stays_a_voter(text):
 
 
 @given(clusters(most_voters=9), st.booleans())
-@settings(max_examples=600)
+@settings(max_examples=examples(600))
 def test_repeated_decisions_reach_a_fixed_point(text, may_swap):
     membership, me, seen = cluster(text)
     decided = []
@@ -264,7 +265,7 @@ def test_repeated_decisions_reach_a_fixed_point(text, may_swap):
 
 
 @given(clusters())
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 def test_a_structural_change_takes_one_decision(text):
     membership, me, seen = cluster(text)
     wanted = voters_wanted(membership, me=me, health=seen)

@@ -17,6 +17,7 @@ import failover
 import failover.machines
 import failover.rooms
 import failover.testing
+from tests.unit.repository.support.syntax import parse, walk
 
 ROOT = Path(__file__).parents[3]
 SOURCES = sorted(
@@ -95,7 +96,7 @@ KNOW_THE_WORLD = {
 
 def imported(tree: ast.AST) -> Iterator[str]:
     """Yield each imported name with its module: `failover.raft.messages.Entry`, `os`."""
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -111,7 +112,7 @@ def core_breaks(tree: ast.AST) -> Iterator[str]:
     for name in imported(tree):
         if not within(name, "failover.ids", "failover.errors", "failover.raft", *PURE_LIBRARY):
             yield f"the core imports {name}"
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in IMPURE_BUILTINS:
             yield f"the core calls {node.func.id}()"
 
@@ -127,7 +128,7 @@ def surroundings_breaks(tree: ast.AST) -> Iterator[str]:
     for name in imported(tree):
         if within(name, *CHANCE_AND_TIME):
             yield f"{name} must be accessed through `Surroundings`"
-    for node in ast.walk(tree):
+    for node in walk(tree):
         match node:
             case ast.Attribute(value=ast.Name(id="os"), attr="urandom"):
                 yield "os.urandom must be accessed through `Surroundings`"
@@ -157,7 +158,7 @@ def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
             yield f"the game imports {name}, which is not public"
         if path.startswith("demo_game/rules/") and within(name, "failover", "pyglet", "trio"):
             yield f"a pure part of the game imports {name}"
-    for node in ast.walk(tree):  # attribute access such as `failover.net.peers`
+    for node in walk(tree):  # attribute access such as `failover.net.peers`
         match node:
             case ast.Attribute(value=ast.Name(id="failover"), attr=name) if name not in failover.__all__:
                 yield f"the game uses failover.{name}, which is not public"
@@ -165,7 +166,7 @@ def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
 
 def breaks(path: str, source: str) -> list[str]:
     """Return every rule that the file at `path` would break with this source."""
-    tree, parts = ast.parse(source), PurePosixPath(path).parts
+    tree, parts = parse(source), PurePosixPath(path).parts
     found = [f"relative import of {name}" for name in imported(tree) if name.startswith(".")]
     if ast.get_docstring(tree) is None:
         found.append("missing module docstring")
@@ -190,13 +191,14 @@ def breaks(path: str, source: str) -> list[str]:
     return found
 
 
-@pytest.mark.parametrize("path", SOURCES)
-def test_each_file_follows_the_architecture_rules(path):
-    assert breaks(path, (ROOT / path).read_text(encoding="utf-8")) == []
+def test_each_file_follows_the_architecture_rules():
+    found = {path: breaks(path, (ROOT / path).read_text(encoding="utf-8")) for path in SOURCES}
+    assert found
+    assert {path: each for path, each in found.items() if each} == {}
 
 
 def test_all_public_names_are_listed_in_order():
-    tree = ast.parse((ROOT / "failover" / "__init__.py").read_text(encoding="utf-8"))
+    tree = parse((ROOT / "failover" / "__init__.py").read_text(encoding="utf-8"))
     names = {
         alias.asname or alias.name
         for node in tree.body

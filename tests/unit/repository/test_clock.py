@@ -13,6 +13,7 @@ import pytest
 from failover.node.runtime import surroundings
 from failover.node.runtime.surroundings import system_clock
 from failover.service import command_supervisor
+from tests.unit.repository.support.syntax import parse, walk
 
 LIBRARY = Path(__file__).parents[3] / "failover"
 CAN_BE_SET = {
@@ -35,7 +36,7 @@ OUTSIDE = {
 def readings(source: str) -> set[tuple[str, str]]:
     """Return the (module, name) pair of every attribute access and `from` import in the source."""
     found = set()
-    for node in ast.walk(ast.parse(source)):
+    for node in walk(parse(source)):
         if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name):
             found.add((node.value.id, node.attr))
         elif isinstance(node, ast.ImportFrom):

@@ -8,6 +8,7 @@ import pytest
 from failover.raft.core import Core
 from failover.raft.effects import HardState
 from failover.raft.timing import Timing
+from tests.unit.repository.support.syntax import parse, walk
 
 LIBRARY = Path(__file__).parents[3] / "failover"
 SOURCES = sorted(path.relative_to(LIBRARY).as_posix() for path in LIBRARY.rglob("*.py"))
@@ -29,7 +30,7 @@ WHITE_BOX = "testing/simulation/"
 
 def raft_imports(tree):
     """Yield the module within `failover.raft`, and the name, of each import from that package."""
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.Import | ast.ImportFrom):
             prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
             for path in ((prefix + alias.name).split(".") for alias in node.names):
@@ -38,7 +39,7 @@ def raft_imports(tree):
 
 
 def violations(path, source):
-    tree = ast.parse(source)
+    tree = parse(source)
     if path.startswith("raft/policy/"):
         return [
             f"the policy imports {module}.{name}"
@@ -48,9 +49,9 @@ def violations(path, source):
     if path.startswith(("raft/", WHITE_BOX)):
         return []
     found = [f"imports the private module {module}" for module, _ in raft_imports(tree) if module not in PUBLIC]
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.Attribute):
-            owner = ast.unparse(node.value).rpartition(".")[2]
+            owner = getattr(node.value, "attr", None) or getattr(node.value, "id", None)
             if owner in ("core", "_core") and (node.attr.startswith("_") or isinstance(node.ctx, ast.Store)):
                 found.append(f"reaches into the core: {ast.unparse(node)}")
             if node.attr in ("_core", "core") and path != ENGINE:

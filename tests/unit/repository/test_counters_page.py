@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.repository.support.syntax import parse, walk
+
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "reference" / "counters.md").read_text(encoding="utf-8")
 ENTRY = re.compile(r"^- ((?:`[^`\n]+`,\s+)*`[^`\n]+`):\s+\S", re.M)
@@ -36,7 +38,7 @@ LISTED = listed(PAGE)
 
 
 def texts(tree: ast.AST) -> Iterator[str]:
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.Constant) and isinstance(node.value, str):
             yield node.value
 
@@ -44,7 +46,7 @@ def texts(tree: ast.AST) -> Iterator[str]:
 def halves(source: str) -> set[str]:
     """Return the reason suffixes that appear in a source file."""
     found: set[str] = set()
-    for node in ast.walk(ast.parse(source)):
+    for node in walk(parse(source)):
         match node:
             case ast.Return(value=ast.expr() as value) | ast.Assign(targets=[ast.Name(id="refusal")], value=value):
                 found |= {text for text in texts(value) if re.fullmatch(r"[a-z][a-z0-9, ]+", text)}
@@ -55,10 +57,10 @@ def halves(source: str) -> set[str]:
 
 def reasons(source: str) -> set[str]:
     """Return the reasons in a source file. For a reason built at run time, "…" replaces the variable part."""
-    tree, found = ast.parse(source), set()
+    tree, found = parse(source), set()
     pattern = re.compile(rf"({'|'.join(AREAS)}): \S.*")
     inside: set[int] = set()
-    for node in ast.walk(tree):
+    for node in walk(tree):
         match node:
             case ast.Subscript(value=ast.Name(id="counters") | ast.Attribute(attr="counters" | "_counters")):
                 said = node.slice.values[0] if isinstance(node.slice, ast.JoinedStr) else node.slice
@@ -68,7 +70,7 @@ def reasons(source: str) -> set[str]:
                 inside |= {id(each) for each in node.values}
                 if head.removesuffix(": ") in AREAS:
                     found.add(f"{head}…")
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in inside:
             found |= {node.value} if pattern.fullmatch(node.value) else set()
     return found

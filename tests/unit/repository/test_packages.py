@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.repository.support.syntax import parse, walk
+
 ROOT = Path(__file__).parents[3]
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
@@ -45,7 +47,7 @@ MODULES = modules()
 
 def imports(name: str, source: str) -> Iterator[str]:
     """Yield the project modules that `source` imports, including function-level and type-only imports."""
-    for node in ast.walk(ast.parse(source)):
+    for node in walk(parse(source)):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names if alias.name in MODULES)
         elif isinstance(node, ast.ImportFrom) and node.module in MODULES:
@@ -75,9 +77,8 @@ def upward(name: str, source: str) -> list[str]:
     return found
 
 
-@pytest.mark.parametrize("name", sorted(MODULES))
-def test_no_module_imports_from_a_higher_layer(name):
-    assert upward(name, MODULES[name].read_text(encoding="utf-8")) == []
+def test_no_module_imports_from_a_higher_layer():
+    assert [each for name, path in MODULES.items() for each in upward(name, path.read_text("utf-8"))] == []
 
 
 @pytest.mark.parametrize("package", ORDERS)

@@ -6,6 +6,8 @@ import ast
 import re
 from pathlib import Path
 
+from tests.unit.repository.support.syntax import parse, walk
+
 ROOT = Path(__file__).parents[3]
 PAGE = ROOT / "docs" / "how-to" / "troubleshoot-a-game.md"
 VARIES = re.compile(r"%(?:\.\d)?[dfgs]|…|\b\d[\d.]*\b")
@@ -13,8 +15,8 @@ VARIES = re.compile(r"%(?:\.\d)?[dfgs]|…|\b\d[\d.]*\b")
 
 def said_by_the_library() -> str:
     """Return all string literals in the library, one per line, with placeholders and numbers replaced by "…"."""
-    trees = (ast.parse(path.read_text(encoding="utf-8")) for path in (ROOT / "failover").rglob("*.py"))
-    texts = (node.value for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant))
+    trees = (parse(path.read_text(encoding="utf-8")) for path in (ROOT / "failover").rglob("*.py"))
+    texts = (node.value for tree in trees for node in walk(tree) if isinstance(node, ast.Constant))
     return "\n".join(VARIES.sub("…", text) for text in texts if isinstance(text, str))
 
 

@@ -15,6 +15,7 @@ from failover.raft.messages import Entry
 from failover.state.deduplication import KEPT_BYTES_MAX, KEYS_MAX, IdempotencyTable, KeyStatus, digest_of
 from failover.state.log_records import RECORDS, AppCommand, Caller, IdempotencyKey, KeyedCommand
 from failover.state.replica import Replica
+from tests.support.tiers import examples
 from tests.unit.support.tally import new_replica
 
 A, B, C = (MemberId(letter * 32) for letter in (b"a", b"b", b"c"))
@@ -167,7 +168,7 @@ class TableBesideOracle(RuleBasedStateMachine):
 
 
 TestTableBesideOracle = TableBesideOracle.TestCase
-TestTableBesideOracle.settings = settings(max_examples=30, stateful_step_count=30, deadline=None)
+TestTableBesideOracle.settings = settings(max_examples=examples(30), stateful_step_count=30)
 
 
 # Keyed commands applied by a `Replica`.

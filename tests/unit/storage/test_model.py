@@ -14,6 +14,7 @@ from failover.raft.effects import HardState, SnapshotMeta, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.storage.sqlite import SqliteStorage
+from tests.support.tiers import examples
 
 MEMBERS = [MemberId(bytes([number]) * 32) for number in range(4)]
 memberships = strategies.sets(strategies.sampled_from(MEMBERS), min_size=1).map(
@@ -157,4 +158,4 @@ class Model(RuleBasedStateMachine):
 
 
 TestModel = Model.TestCase
-TestModel.settings = settings(max_examples=25, stateful_step_count=25, deadline=None)
+TestModel.settings = settings(max_examples=examples(25), stateful_step_count=25)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import math
 import random
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
@@ -117,7 +118,7 @@ class AirTransport:
         self.address = address
         self._air = air
         self._queue: deque[tuple[float, bytes, Address]] = deque()
-        self._arrived = trio.Event()
+        self._waiting = trio.CancelScope()
 
     def send(self, data: bytes, address: Address) -> None:
         """See `Transport.send`."""
@@ -126,7 +127,7 @@ class AirTransport:
     def arrive(self, at: float, data: bytes, source: Address) -> None:
         """Queue a datagram that becomes readable at time `at`."""
         self._queue.append((at, data, source))
-        self._arrived.set()
+        self._waiting.deadline = self._queue[0][0]
 
     def forget_from(self, source: Address) -> None:
         """Drop the queued datagrams that came from `source`."""
@@ -141,10 +142,9 @@ class AirTransport:
 
     async def wait_readable(self) -> None:
         """See `Transport.wait_readable`."""
-        while not self._queue:
-            self._arrived = trio.Event()
-            await self._arrived.wait()
-        await trio.sleep(max(0.0, self._queue[0][0] - trio.current_time()))
+        # `arrive` moves the deadline, so the task wakes up only once per datagram.
+        with trio.CancelScope(deadline=self._queue[0][0] if self._queue else math.inf) as self._waiting:
+            await trio.sleep_forever()
 
     def close(self) -> None:
         """Disconnect this transport from the network."""
@@ -279,10 +279,14 @@ def host_of(players: Iterable[Player]) -> Player | None:
 
 
 async def until(condition: Callable[[], object], seconds: float = 20.0) -> None:
-    """Poll until `condition` holds. Raises trio.TooSlowError after `seconds` on trio's clock."""
+    """Poll until `condition` holds. Raises trio.TooSlowError after `seconds` on trio's clock.
+
+    The interval starts at 10 ms and grows to 100 ms, because a poll can cost more than the members' own work.
+    """
+    began = trio.current_time()
     with trio.fail_after(seconds):
         while not condition():  # noqa: ASYNC110  # no event signals an arbitrary condition
-            await trio.sleep(0.01)
+            await trio.sleep(min(max(0.01, (trio.current_time() - began) / 20), 0.1))
 
 
 async def settled(players: list[Player]) -> None:

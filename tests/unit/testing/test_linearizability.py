@@ -29,6 +29,7 @@ from failover.testing import (
     check_linearizable,
     check_order,
 )
+from tests.support.tiers import examples
 from tests.unit.testing.support.histories import (
     REFUSED,
     SILENT,
@@ -196,7 +197,7 @@ def test_a_linearizable_history_is_accepted(story):
 
 @MODELS
 @given(seed=st.integers(0, 2**32), number=st.integers(0, 40), width=st.sampled_from([0.1, 1.0, 3.0, 8.0]))
-@settings(deadline=None, max_examples=60)
+@settings(deadline=None, max_examples=examples(60))
 def test_a_history_built_from_a_sequential_execution_is_always_accepted(model, seed, number, width):
     for with_places in (True, False):
         spans = random_spans(seed, model, ASKS[model], number, width=width, with_places=with_places)
@@ -206,7 +207,7 @@ def test_a_history_built_from_a_sequential_execution_is_always_accepted(model, s
 
 @MODELS
 @given(seed=st.integers(0, 2**32), number=st.integers(1, 6), changes=st.integers(0, 3))
-@settings(deadline=None, max_examples=150)
+@settings(deadline=None, max_examples=examples(150))
 def test_brute_force_agrees_about_tiny_histories(model, seed, number, changes):
     dice = random.Random(seed)
     spans = random_spans(seed, model, ASKS[model], number, with_places=dice.random() < 0.5)
@@ -355,7 +356,7 @@ def test_check_order_rejects_an_invalid_order(spans, says):
 
 
 @given(seed=st.integers(0, 2**32))
-@settings(deadline=None, max_examples=30)
+@settings(deadline=None, max_examples=examples(30))
 def test_check_order_accepts_the_actual_execution_order(seed):
     spans = random_spans(seed, COUNTER, ASKS[COUNTER], 40, with_places=True)
     check_order(history_of(*spans), COUNTER)

@@ -15,6 +15,7 @@ from failover.net.crypto import handshake, noise
 from failover.net.crypto.handshake_limits import LOAD_PER_S
 from failover.net.peer.responder import JOINERS_MAX, PROVISIONAL_TOTAL_MAX
 from failover.net.secrets import Secrets
+from tests.support.tiers import examples
 from tests.unit.net.support.attackers import STRANGER, initiation_to, sent_to
 from tests.unit.net.support.memory_network import SECRETS, Network, append, notice, pair
 
@@ -186,7 +187,7 @@ def test_a_member_that_sends_garbage_keeps_its_channel_and_is_counted():
     assert bob.received() == [notice(1)]
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200))
 @given(st.lists(st.binary(max_size=1100), max_size=8))
 def test_arbitrary_frames_from_a_member_raise_nothing(contents):
     network = Network()
@@ -199,7 +200,7 @@ def test_arbitrary_frames_from_a_member_raise_nothing(contents):
     assert notice(1) in bob.received()
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300))
 @given(st.binary(max_size=1300))
 def test_any_datagram_raises_nothing_and_gets_no_answer(data):
     network = Network()

@@ -14,6 +14,7 @@ from failover.ids import LogIndex, Term
 from failover.raft.apply_progress import APPLY_BATCH_SIZE, ApplyProgress
 from failover.raft.log import Log, total_size
 from failover.raft.messages import Entry
+from tests.support.tiers import examples
 from tests.unit.raft.support.harness import TIMING, log_of, meta
 
 SMALL = replace(TIMING, snapshot_entries=20, snapshot_bytes=4000, kept_entries=5)
@@ -134,5 +135,5 @@ class AgainstWholeLog(RuleBasedStateMachine):
 def test_committed_entries_are_delivered_once_and_the_tail_size_is_exact():
     """The steps include both local snapshots and snapshots from a leader."""
     run_state_machine_as_test(
-        AgainstWholeLog, settings=settings(max_examples=60, stateful_step_count=40, deadline=None)
+        AgainstWholeLog, settings=settings(max_examples=examples(60), stateful_step_count=40)
     )

@@ -17,6 +17,7 @@ from failover.raft.disk_progress import DiskProgress
 from failover.raft.effects import HardState, Write
 from failover.raft.log import Log
 from failover.raft.messages import Entry
+from tests.support.tiers import examples
 
 
 class AgainstDisk(RuleBasedStateMachine):
@@ -118,6 +119,4 @@ class AgainstDisk(RuleBasedStateMachine):
 
 def test_the_durable_index_matches_the_contents_of_the_disk():
     """This holds even if entries are truncated and rewritten while writes are in flight."""
-    run_state_machine_as_test(
-        AgainstDisk, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)
-    )
+    run_state_machine_as_test(AgainstDisk, settings=settings(max_examples=examples(100), stateful_step_count=40))

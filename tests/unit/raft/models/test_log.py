@@ -18,6 +18,7 @@ from failover.raft.effects import SnapshotMeta
 from failover.raft.log import Log, MembershipAt, total_size
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
+from tests.support.tiers import examples
 from tests.unit.raft.support.harness import THREE, A, B, C
 
 TWO = Membership(frozenset((A, B)))
@@ -179,6 +180,4 @@ class AgainstHistory(RuleBasedStateMachine):
 
 def test_the_log_matches_an_uncompacted_model():
     """The log is compacted, truncated, restored and restarted in random order."""
-    run_state_machine_as_test(
-        AgainstHistory, settings=settings(max_examples=60, stateful_step_count=30, deadline=None)
-    )
+    run_state_machine_as_test(AgainstHistory, settings=settings(max_examples=examples(60), stateful_step_count=30))

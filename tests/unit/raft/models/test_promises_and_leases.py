@@ -18,6 +18,7 @@ from failover.ids import Term
 from failover.raft.lease import ROUNDS_KEPT, Lease, Promise
 from failover.raft.membership import Membership
 from failover.raft.timing import LEASE_FRACTION, Timing
+from tests.support.tiers import examples
 from tests.unit.raft.support.harness import A, B, C, D, E
 
 MAX_S = 1.0
@@ -82,9 +83,7 @@ class EveryPromise(RuleBasedStateMachine):
 
 def test_a_member_withholds_its_vote_exactly_while_a_promise_is_active():
     """The steps include ceiling changes, releases, crashes and restarts."""
-    run_state_machine_as_test(
-        EveryPromise, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)
-    )
+    run_state_machine_as_test(EveryPromise, settings=settings(max_examples=examples(100), stateful_step_count=40))
 
 
 FIVE = (A, B, C, D, E)
@@ -180,7 +179,7 @@ def free_before_the_lease_ends(membership, said, clock_rates) -> set[bytes]:
     return {member for member in FIVE[1:] if promises[member].until() <= moment * rate[member]}
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300))
 @given(
     electorates(),
     st.lists(heartbeats),

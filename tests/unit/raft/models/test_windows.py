@@ -13,6 +13,7 @@ from failover.ids import LogIndex, Term
 from failover.raft.log import total_size
 from failover.raft.messages import AppendEntries
 from failover.raft.progress import RETRANSMIT_MAX_S, Progress, Sending
+from tests.support.tiers import examples
 from tests.unit.raft.support.harness import TIMING, entry
 
 SMALL = replace(TIMING, window_messages=4, window_bytes=1000)
@@ -126,6 +127,4 @@ class EveryMessage(RuleBasedStateMachine):
 
 def test_the_window_counts_exactly_the_appends_in_flight():
     """Sends, responses, losses and snapshots occur in random order."""
-    run_state_machine_as_test(
-        EveryMessage, settings=settings(max_examples=100, stateful_step_count=40, deadline=None)
-    )
+    run_state_machine_as_test(EveryMessage, settings=settings(max_examples=examples(100), stateful_step_count=40))
