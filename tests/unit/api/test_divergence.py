@@ -182,7 +182,8 @@ async def test_a_state_machine_exception_stops_only_its_own_member(world, method
     assert f" {error.index}: " in str(error)
     others = [player for player in players if player is not victim]
     poisoned = others[0].machine.commands.index(b"poison")
-    assert error.index >= others[0].machine.contexts[poisoned].index
+    index = others[0].machine.contexts[poisoned].index
+    assert error.index == index if method == "apply" else error.index >= index
     assert await asker.request(b"after") == b"41"
     await settled(others)
     assert others[0].machine.commands == others[1].machine.commands

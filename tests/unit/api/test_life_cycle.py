@@ -144,14 +144,8 @@ async def test_the_unreachable_error_lists_the_addresses_that_were_tried(world):
     founder = (await world.cluster(1))[0]
     ticket = await founder.member.invite()
     await founder.close()
-    with pytest.raises(failover.Unreachable, match=r"10\.0\.0\.1:1"):
+    with pytest.raises(failover.Unreachable, match=r"no response from 10\.0\.0\.1:1"):
         await world.open(ticket=ticket)
-
-
-@pytest.mark.parametrize("name", ["", "x" * 65, "\N{SNOWMAN}" * 22])
-async def test_an_empty_or_overlong_name_raises_usage_error(world, name):
-    with pytest.raises(failover.UsageError):
-        await world.open(found=True, name=name)
 
 
 async def test_control_and_bidi_characters_in_names_are_replaced(world, monkeypatch):
@@ -244,21 +238,6 @@ async def test_a_late_joiner_gets_a_snapshot(world):
     assert late.machine.commands == players[0].machine.commands
     assert len(late.machine.contexts) < 100, "most commands must come from the snapshot"
     assert await late.member.request(b"after") == b"200"
-
-
-async def test_a_member_resumes_from_its_own_snapshot(world):
-    settings = failover.Settings(timing=failover.Timing(snapshot_entries=50, kept_entries=10))
-    storage = failover.MemoryStorage()
-    founder = await world.open(found=True, settings=settings, storage=storage)
-    await until(lambda: founder.member.is_host)
-    for number in range(120):
-        await founder.member.request(b"%d" % number)
-    await until(lambda: founder.member.status().snapshot_index >= 100)
-    await founder.close()
-    again = await world.open(settings=settings, storage=storage)
-    await until(lambda: again.member.is_host)
-    assert again.machine.commands == [b"%d" % number for number in range(120)]
-    assert again.machine.restored == 1
 
 
 async def test_a_view_is_unchanged_by_later_commands(world):

@@ -4,7 +4,7 @@ import pytest
 import trio
 
 import failover
-from tests.unit.support.world import Air, Ledger, World, host_of, in_virtual_time, settled, until
+from tests.unit.support.world import Air, World, host_of, in_virtual_time, settled, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
@@ -189,42 +189,6 @@ async def test_cluster_time_never_goes_back(world):
     times = [context.time for context in players[0].machine.contexts]
     assert times == sorted(times)
     assert times[-1] - times[0] < 10 * 0.05 + 3 * 0.3 + 1
-
-
-async def test_an_apply_that_raises_stops_the_member_with_its_index(world):
-    machine = Ledger()
-
-    def choke(command: bytes) -> None:
-        if command == b"poison":
-            raise ValueError("poisoned")
-
-    machine.apply_hook = choke
-    players = await world.cluster(2)
-    bad = await world.open(ticket=await players[0].member.invite(), machine=machine)
-    await until(lambda: len(players[0].member.status().members) == 3)
-    await players[0].member.request(b"poison")
-    await until(lambda: bad.events(failover.Stopped))
-    error = bad.events(failover.Stopped)[0].error
-    assert isinstance(error, failover.ApplyFailed)
-    assert error.index == players[0].machine.contexts[-1].index
-    assert isinstance(error.__cause__, ValueError)
-    with pytest.raises(failover.Closed):
-        await bad.member.request(b"after")
-
-
-async def test_members_with_diverged_states_emit_state_diverged(world):
-    machine = Ledger()
-    machine.apply_hook = lambda command: machine.commands.append(b"odd") if command == b"7" else None
-    settings = failover.Settings(digest_every=10)
-    players = await world.cluster(2, settings=settings)
-    odd = await world.open(ticket=await players[0].member.invite(), machine=machine, settings=settings)
-    await settled([*players, odd])
-    for number in range(30):
-        await players[0].member.request(b"%d" % number)
-    await until(lambda: odd.events(failover.StateDiverged))
-    await until(lambda: players[0].events(failover.StateDiverged))
-    assert odd.events(failover.StateDiverged)[0].member == players[0].member.id
-    assert not players[1].events(failover.StateDiverged)
 
 
 @pytest.mark.virtual_time

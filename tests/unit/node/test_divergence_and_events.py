@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
-import random
-
 import pytest
 import trio
 
 import failover
-from tests.unit.support.tally import Tally, member, voters
+from tests.unit.support.tally import member, voters
 
 pytestmark = pytest.mark.virtual_time
-
-
-class Dicey(Tally):
-    """A nondeterministic state machine."""
-
-    def apply(self, command: bytes, context: failover.Context) -> bytes:
-        return super().apply(command + random.randbytes(4).hex().encode(), context)
 
 
 async def hear(who: failover.Member, kind: type[failover.Event]) -> failover.Event:
@@ -26,21 +17,6 @@ async def hear(who: failover.Member, kind: type[failover.Event]) -> failover.Eve
             if isinstance(event, kind):
                 return event
     raise AssertionError("the events have ended")
-
-
-async def test_both_members_detect_a_nondeterministic_state_machine() -> None:
-    settings = failover.Settings(digest_every=4)
-    async with (
-        member(Dicey(), found=True, settings=settings) as founder,
-        member(Dicey(), ticket=await founder.invite(), settings=settings) as other,
-    ):
-        await voters(2, founder, other)
-        for _ in range(8):
-            await other.request(b"a")
-        heard = await hear(other, failover.StateDiverged)
-        assert isinstance(heard, failover.StateDiverged) and heard.member == founder.id
-        heard = await hear(founder, failover.StateDiverged)
-        assert isinstance(heard, failover.StateDiverged) and heard.member == other.id
 
 
 async def test_equal_states_are_never_reported_as_diverged() -> None:

@@ -37,7 +37,7 @@ async def test_the_join_error_explains_that_there_is_no_host(monkeypatch: pytest
         air().cut.clear()
 
 
-@pytest.mark.parametrize("name", ["", "n" * 65, "\ud800"])
+@pytest.mark.parametrize("name", ["", "n" * 65, "\N{SNOWMAN}" * 22, "\ud800"])
 async def test_an_invalid_name_raises_usage_error(name: str) -> None:
     with pytest.raises(failover.UsageError, match="name must be a string"):
         async with member(found=True, name=name):

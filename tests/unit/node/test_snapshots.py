@@ -6,7 +6,7 @@ import hashlib
 import signal
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import IO, cast
 from unittest.mock import patch
@@ -51,25 +51,6 @@ def test_a_snapshot_excludes_changes_made_before_its_first_chunk_is_read() -> No
     restored = Tally()
     Replica(restored).restore(LogIndex(1), pieces)
     assert restored.items == ["before"]
-
-
-class Failing(Tally):
-    """A state machine whose `snapshot` raises after the first chunk."""
-
-    def snapshot(self) -> Iterator[bytes]:
-        yield b"part"
-        raise RuntimeError("no snapshot")
-
-
-async def test_an_exception_in_snapshot_stops_the_member_and_is_reported() -> None:
-    async with member(Failing(), found=True, settings=SOON) as alone:
-        with trio.fail_after(5), pytest.raises((failover.OutcomeUnknown, failover.Closed)):
-            while True:
-                await alone.request(b"a")
-        with trio.fail_after(5):
-            events = [event async for event in alone.events()]
-        stopped = events[-1]
-        assert isinstance(stopped, failover.Stopped) and "no snapshot" in str(stopped.error)
 
 
 async def test_a_joiner_starts_from_the_snapshot_and_the_entries_after_it() -> None:

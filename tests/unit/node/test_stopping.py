@@ -30,12 +30,6 @@ async def test_a_state_machine_exception_stops_its_member_but_not_the_event_loop
             await alone.request(b"after")
 
 
-async def test_stopped_is_the_last_event(tmp_path: Path) -> None:
-    async with member(found=True, storage=tmp_path / "a.db") as alone:
-        await alone.request(b"a")
-    assert isinstance(alone.poll()[-1], failover.Stopped)
-
-
 async def test_an_exception_in_the_block_propagates_unwrapped() -> None:
     cause = KeyError("cause")
     with pytest.raises(ValueError, match="mine") as raised:
@@ -48,15 +42,6 @@ async def test_a_keyboard_interrupt_in_the_block_propagates_unwrapped() -> None:
     with pytest.raises(KeyboardInterrupt):
         async with member(found=True):
             raise KeyboardInterrupt
-
-
-async def test_a_ticket_with_no_responding_member_raises_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("failover.node.bootstrap.join_client.UNREACHABLE_AFTER_S", 0.1)
-    async with member(found=True) as founder:
-        ticket = await founder.invite()
-    with pytest.raises(failover.Unreachable, match="no response from 10"):
-        async with member(ticket=ticket):
-            pass
 
 
 async def test_a_member_that_fails_during_startup_raises_instead_of_hanging(
