@@ -18,6 +18,7 @@ from failover.net.tickets import Ticket
 from tests.lab.support.homes import Home, Place, Router
 from tests.lab.support.miniupnpd import PROTOCOLS, miniupnpd
 from tests.lab.support.namespaces import ip
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 
 ROOT = Path(__file__).parents[2]
@@ -123,7 +124,7 @@ def test_a_mapping_admits_a_player_from_another_home_is_renewed_and_is_removed(
         assert router.forwarded() == {}
 
 
-@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize("protocol", ["UPnP", *long("PCP", "NAT-PMP")])
 def test_two_members_with_the_same_port_in_one_home_get_separate_mappings(open_homes, start, tmp_path, protocol):
     first, second = open_homes(Home(Router.CONE, members=2)).members
     with miniupnpd(first.home, tmp_path, protocol) as router:

@@ -15,7 +15,7 @@ from tests.support.tiers import long
 COMMAND = 8_192
 
 
-@pytest.mark.parametrize("mebibytes", [16, *long(64)])
+@pytest.mark.parametrize("mebibytes", [8, *long(16, 64)])
 def test_a_large_snapshot_is_sent_and_restored_while_commits_continue(tmp_path, mebibytes):
     timing = replace(
         RELAXED.timing,

@@ -1,7 +1,8 @@
-"""One witness process serves twenty games, and resumes them after being killed."""
+"""One witness process serves many games, and resumes them after being killed."""
 
 from __future__ import annotations
 
+import pytest
 import trio
 
 import failover
@@ -9,12 +10,12 @@ from failover.net.tickets import Ticket
 from tests.processes.programs.worker import Ledger
 from tests.processes.support.witness_process import WitnessProcess
 from tests.support.instrumentation import RELAXED
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S
 
-GAMES = 20
 
-
-async def test_one_witness_process_serves_twenty_games_and_isolates_their_failures(nursery, tmp_path):
+@pytest.mark.parametrize("count", [5, *long(20)])
+async def test_one_witness_process_serves_many_games_and_isolates_their_failures(nursery, tmp_path, count):
     async def found(task_status) -> None:
         async with failover.open_member(
             Ledger(), create=True, bind="127.0.0.1", name="ada", settings=RELAXED
@@ -29,12 +30,12 @@ async def test_one_witness_process_serves_twenty_games_and_isolates_their_failur
             while not all(map(is_witnessed, games)):  # noqa: ASYNC110  # no event reports this
                 await trio.sleep(0.05)
 
-    games = [await nursery.start(found) for _ in range(GAMES)]
+    games = [await nursery.start(found) for _ in range(count)]
     tickets = [await game.invite() for game in games]
     with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path, tickets=tuple(tickets))) as witness:
         await all_are_witnessed(games)
         await trio.to_thread.run_sync(witness.kill)
-    assert len(list(tmp_path.glob("*.db"))) == GAMES
+    assert len(list(tmp_path.glob("*.db"))) == count
     leaving, damaged, *others = games
     (tmp_path / f"{await name_of(damaged)}.db").write_bytes(b"no storage" * 1000)
     with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path)) as witness:

@@ -15,6 +15,11 @@ def by_tier(count: int, values: Iterable[Any]) -> list[Any]:
     return [pytest.param(value, marks=marks[min(number // count, 2)]) for number, value in enumerate(values)]
 
 
+def slow(*values: Any) -> list[Any]:
+    """Return values for `parametrize` that the quick tier leaves out."""
+    return [pytest.param(value, marks=pytest.mark.slow) for value in values]
+
+
 def long(*values: Any) -> list[Any]:
     """Return values for `parametrize` that only `python -m tests --long` runs."""
     return [pytest.param(value, marks=pytest.mark.long) for value in values]

@@ -11,6 +11,8 @@ T = TypeVar("T")
 DEADLINE_S = 60.0
 """The limit for every real-time wait. It turns a hang into a failure, and is never a performance requirement."""
 POLL_INTERVAL_S = 0.02
+POLL_INTERVAL_MAX_S = 0.1
+"""A long wait polls less often, because a poll can cost more CPU time than the processes that it waits for."""
 
 
 def wait_for(condition: Callable[[], T], what: str | Callable[[], str] = "the condition") -> T:
@@ -18,9 +20,10 @@ def wait_for(condition: Callable[[], T], what: str | Callable[[], str] = "the co
 
     `what` describes the condition in the failure message. Pass a function to include the state at that point.
     """
-    deadline = time.monotonic() + DEADLINE_S
+    began = time.monotonic()
     while not (value := condition()):
-        if time.monotonic() > deadline:
+        waited_s = time.monotonic() - began
+        if waited_s > DEADLINE_S:
             raise AssertionError(f"timed out waiting for {what() if callable(what) else what}")
-        time.sleep(POLL_INTERVAL_S)
+        time.sleep(min(max(POLL_INTERVAL_S, waited_s / 5), POLL_INTERVAL_MAX_S))
     return value

@@ -9,6 +9,7 @@ import pytest
 import trio
 
 import failover
+from tests.support.tiers import slow
 from tests.unit.support.world import Ledger, Player, World, host_of, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -158,7 +159,7 @@ class Raising(Ledger):
 SMALL = failover.Settings(digest_every=4, timing=failover.Timing(snapshot_entries=16, kept_entries=4))
 
 
-@pytest.mark.parametrize("is_host", [False, True])
+@pytest.mark.parametrize("is_host", [False, *slow(True)])
 @pytest.mark.parametrize("method", ["apply", "view", "snapshot", "snapshot, later", "digest"])
 async def test_a_state_machine_exception_stops_only_its_own_member(world, method, is_host):
     machines: list[Ledger] = [Ledger(), Ledger(), Ledger()]

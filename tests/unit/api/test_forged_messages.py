@@ -201,6 +201,7 @@ async def test_a_peer_list_longer_than_the_maximum_is_dropped(world):
     assert [len(each.members) for each in heard if isinstance(each, Introduction)] == [INTRODUCED_MAX]
 
 
+@pytest.mark.slow
 async def test_a_peer_list_causes_only_brief_limited_traffic_to_an_unresponsive_address(world):
     liar, hearer = await world.cluster(2)
     world.air.cut.add(liar.address)

@@ -303,6 +303,7 @@ async def test_a_member_that_joined_only_seconds_ago_rejoins_promptly(is_older: 
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_the_returning_member_knows_what_it_shares_with_a_side_that_has_had_many_hosts() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -347,6 +348,7 @@ async def test_a_member_whose_rejoin_is_interrupted_joins_the_next_generation_an
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_a_member_that_the_host_cannot_take_back_keeps_its_game_and_reports_the_split(monkeypatch) -> None:
     """The host has an older library, but another member of its generation does not."""
 
@@ -374,6 +376,7 @@ async def test_a_member_cannot_turn_another_member_into_a_witness() -> None:
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_a_witness_stays_with_its_side_of_a_split_during_a_brief_outage() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -393,6 +396,7 @@ async def test_a_witness_stays_with_its_side_of_a_split_during_a_brief_outage() 
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_a_split_is_reported_on_both_sides_until_the_minority_gives_up() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -505,6 +509,7 @@ async def test_with_rejoins_disabled_a_member_waits_for_an_explicit_rejoin() -> 
             await player.close()
 
 
+@pytest.mark.slow
 async def test_a_member_cannot_return_to_a_generation_whose_members_have_an_older_library(monkeypatch) -> None:
     """They would not remove it first, so its empty log could help elect a leader that lacks committed entries."""
     older = JOINER_KINDS - {LineageWithMoves}

@@ -15,7 +15,7 @@ from failover.http.messages import HttpError
 from failover.net.addresses import Address
 from failover.net.secrets import SECRETS_MAX
 from failover.node import group_members
-from tests.support.tiers import by_tier
+from tests.support.tiers import long, slow
 from tests.unit.api.support.group_machines import PLACES, SECRET, Disk, Machines
 from tests.unit.support.world import in_virtual_time, until, voters
 
@@ -75,7 +75,7 @@ async def replace_disk(machines, number):
 
 
 @pytest.mark.parametrize("has_names", [True, False], ids=["DNS names", "edited addresses"])
-@pytest.mark.parametrize("is_crash", [True, False], ids=["crash", "close"])
+@pytest.mark.parametrize("is_crash", [True, *long(False)], ids=["crash", "close"])
 async def test_a_cluster_returns_when_all_computers_have_new_addresses(world, has_names, is_crash):
     machines = await started(world)
     if is_crash:
@@ -94,7 +94,9 @@ async def test_a_cluster_returns_when_all_computers_have_new_addresses(world, ha
     assert await machines.running[0].member.request(b"more") == b"1"
 
 
-@pytest.mark.parametrize("replaced", by_tier(1, [[1] * SECRETS_MAX, [1, 2, 3, 4]]), ids=["one peer", "every peer"])
+@pytest.mark.parametrize(
+    "replaced", [*long([1] * SECRETS_MAX), *slow([1, 2, 3, 4])], ids=["one peer", "every peer"]
+)
 async def test_a_computer_that_missed_every_secret_rotation_returns_with_its_identity(world, caplog, replaced):
     caplog.set_level(logging.INFO)
     machines = await started(world, 5)
@@ -154,7 +156,7 @@ async def test_a_failed_join_does_not_advise_a_ticket(world, monkeypatch):
     assert "ticket" not in str(raised.value)
 
 
-@pytest.mark.parametrize("has_host", [True, False], ids=["old cluster has a host", "old cluster has none"])
+@pytest.mark.parametrize("has_host", slow(True, False), ids=["old cluster has a host", "old cluster has none"])
 async def test_a_second_cluster_is_reported_on_both_sides_until_it_is_gone(world, caplog, has_host):
     machines = await started(world)
     await crash(machines, 0, 1)
@@ -198,6 +200,7 @@ async def test_the_epoch_after_recovery_exceeds_epochs_that_the_survivor_never_s
     assert survivor.member.epoch.term > highest
 
 
+@pytest.mark.slow
 async def test_recovery_is_refused_while_another_survivor_has_later_writes(world):
     machines = await started(world, 5)
     await crash(machines, 0)
@@ -217,6 +220,7 @@ async def test_recovery_is_refused_while_another_survivor_has_later_writes(world
     await until(lambda: not behind.member.loss().ahead)
 
 
+@pytest.mark.slow
 async def test_a_majority_that_returns_after_a_recovery_is_reported_as_another_cluster(world):
     machines = await started(world)
     await crash(machines, 1, 2)
@@ -255,6 +259,7 @@ async def test_a_survivor_that_saw_a_later_host_joins_the_recovered_cluster(worl
     assert machines.running[second].member.state == (b"kept",)
 
 
+@pytest.mark.slow
 async def test_epochs_keep_increasing_when_a_recovered_machine_returns_to_the_majority(world):
     machines = await started(world)
     await crash(machines, 1, 2)
@@ -267,6 +272,7 @@ async def test_epochs_keep_increasing_when_a_recovered_machine_returns_to_the_ma
     assert machines.host().member.epoch.term > highest
 
 
+@pytest.mark.slow
 async def test_former_selves_are_removed_promptly_and_not_logged_as_this_member(world, caplog):
     caplog.set_level(logging.INFO)
     machines = await started(world)
@@ -292,6 +298,7 @@ async def test_a_replacement_at_a_new_address_joins_with_an_edited_address_list(
     assert machines.running[2].member.state == (b"kept",)
 
 
+@pytest.mark.slow
 async def test_a_rolling_restart_grows_the_group_and_rotates_its_secret(world):
     machines = await started(world)
     old_group = machines.group

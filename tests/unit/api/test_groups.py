@@ -11,14 +11,14 @@ import trio
 import failover
 from failover.node import group_members
 from failover.storage.memory import MemoryStorage
-from tests.support.tiers import by_tier, long
+from tests.support.tiers import by_tier, long, slow
 from tests.unit.api.support.group_machines import PLACES, SECRET, Disk, Machines
 from tests.unit.support.world import in_virtual_time, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
-@pytest.mark.parametrize("count", [3, 1, 2, *long(4, 5, 7)])
+@pytest.mark.parametrize("count", [3, *slow(1, 2), *long(4, 5, 7)])
 @pytest.mark.parametrize("pause_s", [0.0, 0.3, 4.0])
 async def test_computers_started_in_any_order_form_one_cluster(world, count, pause_s):
     machines = Machines(world, count)
@@ -77,6 +77,7 @@ async def test_a_minority_waits_and_creates_no_cluster(world):
     assert machines.clusters() == set()
 
 
+@pytest.mark.slow
 async def test_a_computer_that_lost_its_disk_rejoins_and_its_old_member_is_removed(world):
     machines = Machines(world, 3)
     await machines.start_all(range(3))
@@ -93,6 +94,7 @@ async def test_a_computer_that_lost_its_disk_rejoins_and_its_old_member_is_remov
     assert machines.running[1].member.state == (b"kept",)
 
 
+@pytest.mark.slow
 async def test_an_unused_ticket_delays_the_removal_of_a_replaced_machine_only_until_it_expires(world, monkeypatch):
     monkeypatch.setattr(group_members, "TICKET_S", 8.0)
     machines = Machines(world, 3)
@@ -136,6 +138,7 @@ async def test_a_full_restart_keeps_the_state(world):
     assert await machines.running[0].member.request(b"more") == b"1"
 
 
+@pytest.mark.slow
 async def test_computers_with_empty_disks_create_no_cluster_beside_one_without_a_host(world):
     machines = Machines(world, 3)
     await machines.start_all(range(3))
@@ -161,6 +164,7 @@ async def test_computers_with_different_address_lists_create_no_cluster_together
     assert sum("is configured with a different group" in line for line in caplog.messages) == 2
 
 
+@pytest.mark.slow
 async def test_a_computer_with_a_different_secret_is_excluded_with_a_log_line(world, caplog):
     machines = Machines(world, 3)
     stranger = failover.Group(addresses=machines.group.addresses, secret=b"x" * 16)
@@ -210,6 +214,7 @@ def founded_before(storage):
     return storage.identity()
 
 
+@pytest.mark.slow
 async def test_in_memory_members_create_a_new_cluster_after_losing_the_majority(world):
     machines = Machines(world, 3)
     machines.storages = [MemoryStorage() for _ in range(3)]
@@ -229,6 +234,7 @@ async def test_in_memory_members_create_a_new_cluster_after_losing_the_majority(
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_more_computers_than_the_configured_size_create_no_cluster(world, caplog):
     machines = Machines(world, 5, size=3)
     with trio.move_on_after(20):
@@ -237,6 +243,7 @@ async def test_more_computers_than_the_configured_size_create_no_cluster(world, 
     assert "there are more machines than the cluster file specifies" in caplog.text
 
 
+@pytest.mark.slow
 async def test_seven_computers_with_long_names_and_addresses_can_bootstrap(world):
     machines = Machines(world, 7)
     async with trio.open_nursery() as nursery:

@@ -7,12 +7,13 @@ from contextlib import suppress
 import pytest
 
 import failover
+from tests.support.tiers import slow
 from tests.unit.support.world import host_of, in_virtual_time, settled, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
-@pytest.mark.parametrize("where", ["tick", "receive", "take_effects", "on_stored", "on_applied"])
+@pytest.mark.parametrize("where", ["tick", *slow("receive", "take_effects", "on_stored", "on_applied")])
 async def test_an_exception_in_the_core_stops_its_member_and_another_becomes_host(world, where, monkeypatch):
     """In bakwc/PySyncObj#189 and #190, a failed assertion kills one thread and leaves a zombie member."""
     players = await world.cluster(3)
@@ -48,6 +49,7 @@ async def test_a_slow_event_reader_sees_the_current_role(world):
         assert roles[-1].epoch == player.member.epoch or not player.member.is_host
 
 
+@pytest.mark.slow
 async def test_a_learner_stays_a_learner_after_changing_its_name_and_address(world):
     """In etcd-io/etcd#21694, an address update clears the learner flag."""
     storage = failover.MemoryStorage()

@@ -6,7 +6,7 @@ import pytest
 import trio
 
 import failover
-from tests.support.tiers import by_tier
+from tests.support.tiers import by_tier, slow
 from tests.unit.support.world import Player, host_of, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -47,7 +47,7 @@ async def test_the_cluster_keeps_committing_while_all_but_one_member_leave(world
     await players[0].close()
 
 
-@pytest.mark.parametrize("leaving", [3, 4])
+@pytest.mark.parametrize("leaving", slow(3, 4))
 async def test_a_ticket_survives_three_departures_and_the_error_explains_a_fourth(world, leaving):
     players = await world.cluster(6)
     ticket = await players[-1].member.invite(uses=8)

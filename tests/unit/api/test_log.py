@@ -41,6 +41,7 @@ async def test_the_first_host_that_a_member_sees_is_not_logged_as_a_migration(wo
     assert lines == ["member 1 is the host"] * 2
 
 
+@pytest.mark.slow
 async def test_debug_logs_elections_and_trace_logs_messages(world, caplog):
     caplog.set_level(logging.DEBUG, "failover")
     await an_evening(world)

@@ -44,6 +44,7 @@ async def test_the_first_ticket_starts_with_the_mapped_address_and_closing_remov
     assert router.forwarded == {}
 
 
+@pytest.mark.slow
 async def test_other_members_put_the_current_mapped_address_in_their_tickets(world, router):
     ada = await world.open(create=True)
     bob = await world.open(ticket=await ada.member.invite(), settings=SETTINGS)

@@ -12,6 +12,7 @@ from failover import MemberConnected, MemberDisconnected, MemberJoined, MemberLe
 from failover.node.membership import absent_members, changes
 from failover.node.membership.presence import KEEPALIVE_GAP_S, Presence
 from failover.node.runtime.event_queue import EVENTS_MAX, EventQueue
+from tests.support.tiers import long, slow
 from tests.unit.support.world import Player, host_of, settled, until
 
 pytestmark = pytest.mark.virtual_time
@@ -65,7 +66,7 @@ async def test_every_member_reports_every_other_member_once(world):
     assert {each.member.members for each in players} == {hosts.host.members}
 
 
-@pytest.mark.parametrize("victim", [0, 1, 3], ids=["host", "voter", "learner"])
+@pytest.mark.parametrize("victim", [0, *slow(1), *long(3)], ids=["host", "voter", "learner"])
 async def test_a_stall_is_not_a_disconnect(world, victim):
     players = await world.cluster(4)
     await trio.sleep(5)
@@ -76,7 +77,7 @@ async def test_a_stall_is_not_a_disconnect(world, victim):
     assert histories(players, players) == {"+"}
 
 
-@pytest.mark.parametrize("victim", [0, 1, 3], ids=["host", "voter", "learner"])
+@pytest.mark.parametrize("victim", [0, *slow(1, 3)], ids=["host", "voter", "learner"])
 async def test_a_silent_member_disconnects_and_reconnects_on_every_member(world, victim):
     hosts = Hosts()
     players = await world.cluster(4, serve=hosts.serve)
@@ -107,7 +108,7 @@ async def test_the_timeout_is_a_setting(world):
         failover.Settings(disconnect_after_s=0.5)
 
 
-@pytest.mark.parametrize("victim", [0, 1, 3], ids=["host", "voter", "learner"])
+@pytest.mark.parametrize("victim", [0, *slow(1), *long(3)], ids=["host", "voter", "learner"])
 async def test_a_member_that_closes_disconnects_promptly(world, victim):
     players = await world.cluster(4)
     await trio.sleep(1)
@@ -120,6 +121,7 @@ async def test_a_member_that_closes_disconnects_promptly(world, victim):
     assert histories(players, players) == {"+"}
 
 
+@pytest.mark.slow
 async def test_a_host_whose_crash_is_reported_disconnects_at_once(world):
     host, *others = await world.cluster(3)
     secret = bytes(32)
@@ -134,6 +136,7 @@ async def test_a_host_whose_crash_is_reported_disconnects_at_once(world):
     assert histories(others, [host]) == {"+-"}
 
 
+@pytest.mark.slow
 async def test_a_new_host_starts_from_what_it_knew(world):
     hosts = Hosts()
     *players, absent = await world.cluster(4, serve=hosts.serve)
@@ -165,6 +168,7 @@ async def test_a_resumed_member_reports_only_the_members_that_are_online(world, 
     assert histories([first, second], [first, second]) == {"+"}
 
 
+@pytest.mark.slow
 async def test_members_without_a_quorum_report_whom_they_cannot_reach(world):
     players = await world.cluster(5)
     await trio.sleep(1)
@@ -215,6 +219,7 @@ async def test_reports_survive_packet_loss(world):
     assert histories(players, players) == {"+"}
 
 
+@pytest.mark.slow
 async def test_an_idle_cluster_sends_no_presence_messages(world, monkeypatch):
     await world.cluster(4)
     await trio.sleep(5)

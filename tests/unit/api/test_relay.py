@@ -100,7 +100,7 @@ def paths(player):
     return {each.link.path for each in player.member.status().members if each.link}
 
 
-@pytest.mark.parametrize("loss", [0.0, 0.1])
+@pytest.mark.parametrize("loss", [0.1, *long(0.0)])
 @pytest.mark.slow
 async def test_a_relayed_game_and_its_code_survive_the_hosts_crash(world, loss):
     relay = Relay(world)
@@ -158,7 +158,7 @@ async def test_members_fall_back_to_the_relay_when_their_direct_paths_fail(world
     assert players[0].member.status().term == term
 
 
-@pytest.mark.parametrize("outage_s", [0.1, 70, *long(3)])
+@pytest.mark.parametrize("outage_s", [70, *long(0.1, 3)])
 @pytest.mark.slow
 async def test_a_relayed_game_resumes_within_five_seconds_of_the_relays_restart(world, outage_s):
     relay = Relay(world)
@@ -180,6 +180,7 @@ async def test_a_lobbys_code_works_right_after_the_relay_restarts(world):
     await world.open(ticket=code, relay=relay.name)
 
 
+@pytest.mark.slow
 async def test_an_internet_code_works_on_the_lan_without_the_relay(world, lan, caplog):
     world.air.is_open = lan.is_shared = True
     (ada,), code = await start_game(world, "11.0.0.1", size=1)
@@ -241,6 +242,7 @@ async def test_a_member_follows_a_relay_whose_dns_record_changes(world):
     await until(lambda: new.server.client_count == 3 and host_of(players), 45)
 
 
+@pytest.mark.slow
 async def test_a_slot_that_another_game_has_is_not_used(world, monkeypatch):
     monkeypatch.setattr(short_code_text, "slot_of", lambda secret: bytes([0, 0, 0, secret[0] % 4]))
     relay = Relay(world)

@@ -11,7 +11,7 @@ import trio
 
 import failover
 from failover.storage.memory import MemoryStorage
-from tests.support.tiers import long
+from tests.support.tiers import by_tier, long
 from tests.unit.support.world import Player, World, in_virtual_time, settled, until, voters
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -85,7 +85,7 @@ async def test_a_lone_member_resumes_with_its_state(game):
 
 
 @pytest.mark.parametrize("closing", [(0, 1, 2), *long(*list(permutations(range(3)))[1:])])
-@pytest.mark.parametrize("opening", list(permutations(range(3))))
+@pytest.mark.parametrize("opening", by_tier(2, permutations((2, 1, 0))))
 async def test_three_members_restart_in_any_order(game, closing, opening):
     await game.begin(3)
     await game.close(*closing)
@@ -94,7 +94,7 @@ async def test_three_members_restart_in_any_order(game, closing, opening):
     game.check("at first", "again")
 
 
-@pytest.mark.parametrize("size", [2, 3, 5])
+@pytest.mark.parametrize("size", by_tier(1, [3, 2, 5]))
 async def test_all_members_close_and_restart_at_once(game, size):
     await game.begin(size)
     async with trio.open_nursery() as nursery:

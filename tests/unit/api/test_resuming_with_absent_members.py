@@ -14,7 +14,7 @@ import failover
 from failover.net.addresses import Address
 from failover.state.cluster_info import MEMBERS_MAX
 from failover.storage.memory import MemoryStorage
-from tests.support.tiers import long
+from tests.support.tiers import long, slow
 from tests.unit.support.world import Player, World, host_of, in_virtual_time, settled, until
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
@@ -125,7 +125,7 @@ async def test_by_default_the_last_member_continues_alone_and_the_others_wait_fo
     await friends.go("a", "b", "c")
 
 
-@pytest.mark.parametrize("returning", ["a", "b", "ab"])
+@pytest.mark.parametrize("returning", ["a", *slow("b", "ab")])
 async def test_the_counts_and_names_of_a_lost_quorum_agree_after_a_restart(world, returning, caplog):
     friends = await first_evening(world, failover.Settings(), ("a", "b", "c"))
     with caplog.at_level("INFO", "failover.events"):

@@ -15,6 +15,7 @@ from failover.net.lan.short_code_server import GUESS_INTERVAL_S
 from failover.net.peers import Peers
 from failover.net.tickets import Ticket
 from failover.node.discovery.shared_codes import CODES_MAX
+from tests.support.tiers import slow
 from tests.unit.support.memory_lan import MemoryLan, listed
 from tests.unit.support.world import Ledger, Player, World, host_of, in_virtual_time, move, until
 
@@ -45,8 +46,8 @@ async def redeem(code: str) -> str:
     return await failover.ticket_by_code(code, surroundings=failover.Surroundings(clock=trio.current_time))
 
 
-@pytest.mark.parametrize("how", ["close", "leave", "crash"])
-@pytest.mark.parametrize("opener", [0, 1], ids=["host", "follower"])
+@pytest.mark.parametrize("how", ["crash", *slow("close", "leave")])
+@pytest.mark.parametrize("opener", [0, *slow(1)], ids=["host", "follower"])
 async def test_a_code_and_its_listing_outlive_the_member_that_opened_them(world, lan, opener, how):
     players = await world.cluster(3)
     code = await players[opener].member.short_code(uses=2, listed="Cards")
@@ -69,6 +70,7 @@ async def test_an_orderly_close_passes_the_code_on_without_a_timeout(world, lan)
     await until(lambda: serving(others), 1.0)
 
 
+@pytest.mark.slow
 async def test_a_code_keeps_its_remaining_uses(world):
     ada, *others = await world.cluster(3)
     code = await ada.member.short_code(uses=2)
@@ -81,6 +83,7 @@ async def test_a_code_keeps_its_remaining_uses(world):
         await redeem(code)
 
 
+@pytest.mark.slow
 async def test_a_code_that_was_taken_over_expires_on_time(world, lan):
     ada, *others = await world.cluster(3)
     code, began = await ada.member.short_code(uses=9, valid_s=30), trio.current_time()
@@ -127,6 +130,7 @@ async def test_a_removal_revokes_a_code_that_was_taken_over(world, lan):
         await redeem(code)
 
 
+@pytest.mark.slow
 async def test_every_member_has_the_newest_invitation_with_a_ticket_that_names_present_members(world):
     players = await world.cluster(6)
     assert players[0].member.invitation is None
@@ -149,6 +153,7 @@ async def test_every_member_has_the_newest_invitation_with_a_ticket_that_names_p
     assert players[0].member.invitation is None
 
 
+@pytest.mark.slow
 async def test_a_new_host_can_relist_hide_and_close_the_code_of_another_member(world, lan):
     players = ada, ben, cyn = await world.cluster(3)
     code = await ada.member.short_code(uses=9, listed="1 of 4")
@@ -181,7 +186,7 @@ async def test_the_host_cannot_publish_a_code_that_was_opened_unlisted(world, la
     assert await listed(lan) == []
 
 
-@pytest.mark.parametrize("how", ["close", "replace"])
+@pytest.mark.parametrize("how", ["close", *slow("replace")])
 async def test_a_member_that_missed_the_end_of_a_code_does_not_revive_it(world, lan, how):
     players = ada, _, cyn = await world.cluster(3)
     code = await ada.member.short_code(listed="Old")
@@ -196,6 +201,7 @@ async def test_a_member_that_missed_the_end_of_a_code_does_not_revive_it(world, 
     assert await listed(lan) == ([("New", new)] if new else [])
 
 
+@pytest.mark.slow
 async def test_one_member_serves_the_code_after_a_partition_and_has_the_latest_title(world, lan):
     players = ada, *others = await world.cluster(3)
     code = await ada.member.short_code(listed="Before")
@@ -209,6 +215,7 @@ async def test_one_member_serves_the_code_after_a_partition_and_has_the_latest_t
     assert serving(players) == [ada] and await listed(lan) == [("After", code)]
 
 
+@pytest.mark.slow
 async def test_a_restarted_opener_controls_its_code_again(world, lan):
     players, storage = await world.cluster(3), failover.MemoryStorage()
     dora = await world.open(ticket=await players[0].member.invite(), storage=storage)
@@ -221,6 +228,7 @@ async def test_a_restarted_opener_controls_its_code_again(world, lan):
     assert await listed(lan) == [("Dora again", new)]
 
 
+@pytest.mark.slow
 async def test_a_member_on_the_same_lan_takes_over_before_a_remote_one(world, monkeypatch):
     ada = await world.open(create=True)
     ticket = await ada.member.invite(uses=2)

@@ -103,6 +103,7 @@ async def test_a_wrong_short_code_raises_a_clear_error(lan):
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 @IN_VIRTUAL_TIME
 async def test_a_short_code_ends_on_close_replacement_expiry_or_member_shutdown(lan):
     async with trio.open_nursery() as nursery:

@@ -194,6 +194,7 @@ async def test_a_member_stores_the_latest_incarnation_of_each_peer(three):
     assert after[third].incarnation > before.incarnation and len(after) == 2
 
 
+@pytest.mark.slow
 async def test_restarts_in_any_order_are_not_mistaken_for_copies(three):
     for order in ((0, 1, 2), (2, 1, 0), (1, 2, 0)):
         await three.close(*order)

@@ -9,12 +9,13 @@ import trio
 
 from failover.net.host_names import parse_claimed
 from failover.net.tickets import Contact, Ticket
+from tests.support.tiers import long
 from tests.unit.support.world import in_virtual_time, move
 
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
-@pytest.mark.parametrize("inviter", [0, 4], ids=["host", "follower"])
+@pytest.mark.parametrize("inviter", [4, *long(0)], ids=["follower", "host"])
 async def test_a_ticket_names_present_members_and_outlives_its_inviter(world, inviter):
     players = await world.cluster(7)
     for early_guest in players[1:4]:

@@ -81,6 +81,7 @@ async def test_unread_messages_are_bounded_and_the_newest_are_kept(world):
     assert float(taken[-1].body) > hosted_at + 3.0
 
 
+@pytest.mark.slow
 async def test_messages_from_an_old_epoch_never_follow_those_from_a_newer_one(world):
     """The old host is disconnected, keeps sending at its full rate, and then reconnects."""
 
@@ -251,6 +252,7 @@ async def test_after_a_stall_heartbeats_are_sent_before_unreliable_messages(worl
     assert len(other.member.poll_unreliable()) == 20
 
 
+@pytest.mark.slow
 async def test_a_flood_of_unreliable_messages_is_rate_limited_and_the_host_is_kept(world):
     """The rate limit drops the excess, so heartbeats and requests still get through."""
 

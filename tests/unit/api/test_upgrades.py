@@ -195,6 +195,7 @@ async def hosts(players: list[Player], chosen: Player) -> None:
     await settled(players)
 
 
+@pytest.mark.slow
 async def test_a_joiner_during_an_upgrade_is_checked_against_the_new_version() -> None:
     async with table() as players:
         for number in (0, 1):
@@ -338,6 +339,7 @@ async def test_a_witness_does_not_block_a_version_upgrade() -> None:
 # --- incompatible programs ---
 
 
+@pytest.mark.slow
 async def test_an_old_program_is_rejected_after_an_upgrade_and_its_storage_is_unchanged() -> None:
     async with table() as players:
         for number in range(3):
@@ -383,6 +385,7 @@ async def test_an_old_program_stops_when_it_learns_of_an_upgrade_and_loses_no_da
         assert back.machine.commands[:3] == [b"before", b"rules 2", b"AFTER"]
 
 
+@pytest.mark.slow
 async def test_a_downgrade_before_the_upgrade_delays_it() -> None:
     async with table() as players:
         await players.update(2)

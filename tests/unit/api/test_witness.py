@@ -242,6 +242,7 @@ async def test_a_witness_is_excluded_from_digest_comparison(world):
     assert not any(player.events(failover.StateDiverged) for player in (ada, ben, witness))
 
 
+@pytest.mark.slow
 async def test_a_witness_compacts_its_log_and_its_snapshot_restores_a_lagging_player(world, air):
     """The host crashes while the other player is far behind, so only the witness has the log and the snapshot."""
     storage = failover.MemoryStorage()

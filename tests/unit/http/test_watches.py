@@ -77,6 +77,7 @@ async def test_without_a_host_a_watch_ends_and_cannot_start_unless_it_allows_sta
         assert browser.body.startswith(b"event: unavailable\n"), "an EventSource retries only after a 200"
 
 
+@pytest.mark.slow
 @virtual
 async def test_a_watch_continues_through_a_failover(world):
     ann, ben, cleo = await services(world, 3)

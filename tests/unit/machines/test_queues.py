@@ -55,6 +55,7 @@ async def desks(
     return players, [await Desk(nursery, player).open() for player in players]
 
 
+@pytest.mark.slow
 async def test_items_are_numbered_in_order_and_each_is_delivered_to_one_consumer(world, nursery):
     players, queues = await desks(world, nursery, 3)
     got: list[int] = []
@@ -143,6 +144,7 @@ async def test_no_item_is_duplicated_or_lost_while_hosts_are_disconnected(nurser
     nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_cancelling_get_at_any_moment_loses_no_item(world, nursery):
     _, (one, two) = await desks(world, nursery, 2)
     got = []

@@ -86,6 +86,7 @@ async def test_a_full_disk_is_reported_blocks_commits_and_recovers(sent_by: list
         assert host.state == other.state == ("before", "needs both", "after")
 
 
+@pytest.mark.slow
 async def test_a_member_with_a_full_disk_grants_no_votes_and_the_others_continue(
     sent_by: list[tuple[object, object]],
 ) -> None:

@@ -137,6 +137,7 @@ def test_a_returning_member_regains_its_vote_if_that_improves_fault_tolerance():
     assert not simulation.one_history.membership.is_joint
 
 
+@pytest.mark.slow
 def test_an_outage_shorter_than_the_grace_period_changes_nothing():
     simulation = game(4)
     before = simulation.one_history.membership

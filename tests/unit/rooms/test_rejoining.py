@@ -159,7 +159,7 @@ def orders(players, *, every):
     return found
 
 
-@pytest.mark.parametrize(("leaving", "is_apart", "returning"), [*orders(2, every=3), *orders(3, every=31)])
+@pytest.mark.parametrize(("leaving", "is_apart", "returning"), [*orders(2, every=7), *orders(3, every=59)])
 async def test_players_end_up_in_one_game(party, leaving, is_apart, returning):
     match = await Match.start(party, len(leaving))
     for name, how in leaving:

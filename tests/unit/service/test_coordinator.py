@@ -24,6 +24,7 @@ from failover.service import ServiceMachine, command_runner, reports
 from failover.service.cluster_file import service_settings
 from failover.service.command_runner import CommandRunner
 from failover.service.coordinator import Coordinator
+from tests.support.tiers import long, slow
 from tests.unit.support.http_client import TOKEN, WITH_TOKEN, ServedMember
 from tests.unit.support.world import host_of, in_virtual_time, until
 
@@ -133,7 +134,9 @@ async def service(world, nursery, monkeypatch):
         yield service
 
 
-@pytest.mark.parametrize("commands", [(None, "server", "server"), (None, None, None, "server")], ids=len)
+@pytest.mark.parametrize(
+    "commands", [*slow((None, "server", "server")), *long((None, None, None, "server"))], ids=len
+)
 async def test_a_machine_without_a_command_does_not_stay_the_host(service, commands):
     await service.start(*commands)
     await until(service.running, 120)
@@ -148,6 +151,7 @@ async def test_the_last_machine_with_a_command_takes_over_from_a_dead_host(servi
     await until(lambda: service.running() == ["m2"], 5)
 
 
+@pytest.mark.slow
 async def test_machines_without_any_command_keep_their_host(service):
     await service.start(None, None, None)
     host = service.host()
@@ -156,6 +160,7 @@ async def test_machines_without_any_command_keep_their_host(service):
     assert (await host.get("/host")).status == 200
 
 
+@pytest.mark.slow
 async def test_a_command_that_keeps_failing_moves_to_a_machine_where_it_works(service):
     await service.start("broken", "broken", "server")
     await until(lambda: service.running() == ["m2"], 30)
@@ -164,7 +169,7 @@ async def test_a_command_that_keeps_failing_moves_to_a_machine_where_it_works(se
     assert [run.machine for run in service.runs].count("m2") == 1
 
 
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, *slow(3)])
 async def test_a_command_that_fails_everywhere_is_reported_while_the_store_keeps_working(service, size):
     machines = await service.start(*["broken"] * size)
     for _ in range(40):
@@ -238,6 +243,7 @@ async def test_a_restart_without_a_command_is_refused(service):
     assert await service.follower().post("/restart") == 409
 
 
+@pytest.mark.slow
 async def test_a_restart_keeps_the_host_and_happens_once_despite_retransmissions(service, world):
     await service.start("server", "server", "server")
     world.air.doubled = 1.0
@@ -246,6 +252,7 @@ async def test_a_restart_keeps_the_host_and_happens_once_despite_retransmissions
     assert [(run.machine, run.status) for run in service.runs] == [("m0", 1), ("m0", None)]
 
 
+@pytest.mark.slow
 async def test_a_paused_service_is_not_failed_over_until_it_is_resumed(service):
     first, second, _ = await service.start("server", "server", "server")
     assert await second.post("/resume") == 200  # has no effect
@@ -261,6 +268,7 @@ async def test_a_paused_service_is_not_failed_over_until_it_is_resumed(service):
     await until(service.running)
 
 
+@pytest.mark.slow
 async def test_every_machine_shows_a_dead_machine_as_down(service):
     *alive, dead = await service.start("server", "server", "server")
     assert not (await alive[1].service())["warnings"]
@@ -273,6 +281,7 @@ async def test_every_machine_shows_a_dead_machine_as_down(service):
         assert status["service"]["is_up"] and "m2 is down" in status["service"]["warnings"]
 
 
+@pytest.mark.slow
 async def test_a_new_machine_is_ready_only_when_another_may_be_stopped(service):
     first, _, third = await service.start("server", "server", "server")
     service.unplug(third)

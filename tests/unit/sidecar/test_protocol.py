@@ -28,6 +28,7 @@ async def test_all_games_get_the_same_commands_and_only_the_sender_gets_the_requ
     assert [len([each for each in game.all("command") if "id" in each]) for game in games] == [1, 1, 1]
 
 
+@pytest.mark.slow
 async def test_a_game_receives_alternating_presence_events_that_agree_with_the_member_list(world, nursery):
     sides = await sidecars(world, nursery, 3)
     await trio.sleep(1)

@@ -20,6 +20,7 @@ async def disconnected_games(world, nursery, **options):
     return games
 
 
+@pytest.mark.slow
 async def test_requests_wait_through_a_long_pause_and_are_applied_once(world, nursery):
     games = await disconnected_games(world, nursery)
     for number in range(2):  # before and after the members detect the pause

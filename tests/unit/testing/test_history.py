@@ -92,6 +92,7 @@ def test_exactly_once_violations_are_detected(effects, says):
         check_exactly_once(history_of(*FOUR), effects)
 
 
+@pytest.mark.slow
 def test_chains_compare_hash_and_print_by_their_items():
     model = AppendOnlyList()
     one = two = model.initial()

@@ -29,7 +29,7 @@ from failover.testing import (
     check_linearizable,
     check_order,
 )
-from tests.support.tiers import examples
+from tests.support.tiers import examples, slow
 from tests.unit.testing.support.histories import (
     REFUSED,
     SILENT,
@@ -249,7 +249,7 @@ def test_mutations_often_but_not_always_break_linearizability():
     assert 50 < wrong < 190
 
 
-@pytest.mark.parametrize("with_places", [True, False])
+@pytest.mark.parametrize("with_places", [True, *slow(False)])
 @pytest.mark.parametrize("model", [REGISTER, COUNTER, MAP], ids=["register", "counter", "map"])
 def test_thousands_of_operations_are_checked_in_few_steps(model, with_places):
     spans = random_spans(1, model, ASKS[model], 3000, width=15.0, with_places=with_places)

@@ -168,6 +168,7 @@ def test_the_async_generators_of_one_run_are_not_closed_by_another():
     assert long.is_over and said == ["short", "long"]
 
 
+@pytest.mark.slow
 def test_a_finished_run_can_be_garbage_collected():
     """Regression test: long simulations leaked every trio run of every member."""
 

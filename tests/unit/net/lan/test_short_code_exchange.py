@@ -69,6 +69,7 @@ def test_a_code_still_works_after_a_wrong_guess():
     assert seeker.ticket == TICKET + "1"
 
 
+@pytest.mark.slow
 def test_only_one_wrong_guess_is_checked_every_five_seconds():
     lan = CodeLan()
     giver = lan.giver()
@@ -86,6 +87,7 @@ def test_right_codes_do_not_wait_for_each_other():
     assert all(seeker.ticket for seeker in seekers) and giver.uses == 0
 
 
+@pytest.mark.slow
 def test_a_persistent_guesser_does_not_lock_out_other_clients():
     lan = CodeLan()
     giver = lan.giver()

@@ -51,6 +51,7 @@ def computed(bob: Player) -> int:
     return bob.peers.counters["initiation: not authentic"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source",
     [
@@ -93,6 +94,7 @@ def shown(network: Network, bob: Player, initiation: bytes, source: Address) -> 
     return answered_with_mac2(bob, initiation, answers[0]) if answers else initiation
 
 
+@pytest.mark.slow
 def test_a_flooder_that_answers_cookies_is_limited_to_the_rate_of_one_source():
     network, alice, bob, carol = trio()
     flood(network, bob, lambda number: ONE, 0.01)

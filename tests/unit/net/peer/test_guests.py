@@ -47,6 +47,7 @@ def test_a_joiner_sends_a_request_gets_a_reply_and_becomes_a_member():
     assert guest.received() == [notice(1)]
 
 
+@pytest.mark.slow
 def test_joining_crosses_a_lossy_network():
     for seed in range(10):
         network = Network(seed, loss=0.3, jitter_s=0.02)

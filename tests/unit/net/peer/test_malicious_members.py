@@ -5,6 +5,8 @@ The tests bound the traffic that such a member can make its peers send to a thir
 
 from itertools import count
 
+import pytest
+
 from failover.net import frames
 from failover.net.addresses import Address, RelayedAddress, short_id
 from failover.net.peer.relay import BURST_BYTES, BYTES_PER_S
@@ -64,6 +66,7 @@ def test_many_relay_frames_in_one_datagram_cause_at_most_two_datagrams():
     assert len(answers(network, mallory, alice, empty)) <= 2
 
 
+@pytest.mark.slow
 def test_the_relay_rate_limit_includes_the_overhead_of_small_datagrams():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
@@ -78,6 +81,7 @@ def test_the_relay_rate_limit_includes_the_overhead_of_small_datagrams():
     assert sum(len(data) + OVERHEAD for data in passed) <= allowed * 1.05
 
 
+@pytest.mark.slow
 def test_a_member_cannot_make_its_peers_flood_a_victim_with_initiations():
     """Mallory advertises the victim's address, then repeatedly disconnects so that her peers try to reconnect."""
     network = Network()
@@ -348,6 +352,7 @@ def test_peers_that_prefer_different_paths_settle_on_one():
     assert (active_path(alice, bob) == bob.address) == (active_path(bob, alice) == alice.address)
 
 
+@pytest.mark.slow
 def test_a_working_path_is_not_evicted_by_addresses_that_never_reply():
     network, alice, bob, carol = relayed_in_one_home()
     talk(network, alice, bob, carol, seconds=40)

@@ -1,5 +1,7 @@
 """Path selection: when traffic to a peer switches to another path, and when it must not."""
 
+import pytest
+
 from failover.net.addresses import Address, RelayedAddress, is_safe_target
 from failover.net.peer.paths import PATHS_MAX
 from tests.unit.net.support.memory_network import Network, meet, notice, pair
@@ -25,6 +27,7 @@ def test_a_laptop_that_changes_networks_is_reachable_again_within_200_ms():
     assert alice.peers._members[bob.member].paths.switches == 1
 
 
+@pytest.mark.slow
 def test_while_a_path_is_suspect_messages_also_take_a_second_path_and_arrive_once():
     network = HomeNetwork(delay_s=0.01)
     alice, bob, carol = (network.player(n) for n in (1, 2, 3))
@@ -136,6 +139,7 @@ def test_address_lists_cannot_be_used_to_flood_a_victim():
     assert sum(map(len, sent)) / (network.now - began) < 1500
 
 
+@pytest.mark.slow
 def test_a_better_path_takes_over_even_if_the_old_one_works():
     network, alice, bob, carol = relayed_in_one_home()
     assert isinstance(active_path(alice, bob), RelayedAddress)

@@ -58,6 +58,7 @@ def varied(captured, bob, dice, count):
                 yield bytes(heard)
 
 
+@pytest.mark.slow
 def test_a_stranger_gets_not_a_single_byte_for_ten_thousand_varied_datagrams():
     network = Network()
     alice, bob = pair(network)
@@ -111,6 +112,7 @@ def test_a_thief_of_the_static_key_without_the_psk_gets_no_channel():
     assert len(response) <= len(datagram)
 
 
+@pytest.mark.slow
 def test_a_flood_of_initiations_is_bounded_in_work_and_in_memory():
     network = Network()
     _, bob = pair(network)

@@ -120,6 +120,7 @@ def test_fifty_megabytes_cross_a_home_uplink_with_one_percent_loss():
     assert line.queue_s(0.99) < 0.040
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mbit", "round_trip_s", "least"), [(1, 0.04, 0.9), (10, 0.3, 0.8), (50, 0.003, 0.9), (100, 0.0001, 0.9)]
 )
@@ -152,6 +153,7 @@ def test_two_transfers_share_a_link_and_neither_starves():
     assert sum(shares) > 0.88 and min(shares) > 0.2
 
 
+@pytest.mark.slow
 def test_the_sender_adapts_when_a_link_slows_tenfold_and_recovers():
     line = Line(10, 0.040, 0.01)
     line.send(100_000_000)

@@ -159,6 +159,7 @@ def test_a_restart_in_the_middle_ends_old_transfers_and_new_ones_work():
     assert bob.received() == [append(20, 1000)]
 
 
+@pytest.mark.slow
 def test_messages_stay_fast_during_a_large_snapshot_on_a_slow_link():
     network = Network(bytes_per_s=1_250_000, delay_s=0.01, buffer_s=0.5)  # 10 Mbit/s
     alice, bob = pair(network)
