@@ -69,9 +69,11 @@ def test_members_behind_symmetric_nats_use_a_relay_and_survive_its_crash(open_ho
 
 @pytest.mark.parametrize("router", [Router.CONE, *long(Router.RANDOM)])
 def test_a_game_continues_after_a_nat_drops_its_mappings(open_homes, play_in, tmp_path, router):
-    homes = open_homes(Router.NONE, router, router)
+    # Behind symmetric NATs, the cluster survives a failure, and so counts as complete, only with a second relay.
+    second_relay = [Router.NONE] if router is Router.RANDOM else []
+    homes = open_homes(Router.NONE, router, router, *second_relay)
     cluster = play_in(homes)
-    _public, a, b = cluster.members
+    a, b = cluster.members[1:3]
     wait_for_paths(cluster, a, b, "direct" if router is Router.CONE else "relayed")
     let_host(cluster, a)
     with under_load(a, b):

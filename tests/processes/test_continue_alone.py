@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
+from tests.support.waiting import wait_for
 
 
 def test_a_crashed_host_rejoins_the_survivor_that_continued_alone(open_cluster, tmp_path):
@@ -53,6 +54,7 @@ def test_two_members_that_both_continued_alone_stay_separate_until_one_rejoins(o
     first, second = (cluster._start(storage=cluster._storages[dead]) for dead in (first, second))
     for member in (first, second):
         wait_for_event(member, "GenerationMet")
+    wait_for(lambda: first.ask("look")["is_host"] and second.ask("look")["is_host"], "a host on each side")
     time.sleep(1)  # give either member time to stop on its own, which neither may do
     for name, member in (("first", first), ("second", second)):
         assert not events_of(member, "Stopped"), "both continued alone, so only the application may choose"
