@@ -36,15 +36,16 @@ QUICK = (
     *("pytest", "-m", "not slow and not long", "tests/unit", "--hypothesis-profile=quick"),
     *(f"--numprocesses={CORES + 1}", "--dist=worksteal"),
 )
-IN_PARALLEL = (f"--numprocesses={2 * CORES}", "--dist=loadgroup", "--durations=15")
-LONG = ("pytest", "-m", "long", *IN_PARALLEL)
+IN_GROUPS = ("--dist=loadgroup", "--durations=15")
+LONG = ("pytest", "-m", "long", f"--numprocesses={2 * CORES}", *IN_GROUPS)
 OTHER_ENVIRONMENTS: Stage = (("tests.wine", "--short"), ("tests.newest",), ("tests.lowest",))
 PACKAGES = ("tests.shipping", "--short")
 
 CPU_BOUND_FOLDERS = ("tests/simulation", "tests/exploration", "tests/fuzz")
 """Folders whose tests never wait in real time, and so pass however little CPU time they get."""
 _NOT_CPU_BOUND = ("pytest", "-m", "not long", *(f"--ignore={folder}" for folder in CPU_BOUND_FOLDERS))
-MAIN = (*_NOT_CPU_BOUND, *IN_PARALLEL)
+# A test on real processes keeps about a third of a core busy.
+MAIN = (*_NOT_CPU_BOUND, f"--numprocesses={3 * CORES}", *IN_GROUPS)
 # Caches the bytecode of the test modules. Without that cache, every worker would compile all of them at once.
 COLLECT = (*_NOT_CPU_BOUND, "--collect-only", "-q")
 CPU_BOUND = (
