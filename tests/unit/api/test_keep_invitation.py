@@ -5,11 +5,9 @@ import trio
 
 import failover
 from failover.node.discovery.shared_codes import SharedCodes
-from tests.unit.api.test_shared_codes import crash
-from tests.unit.api.test_short_codes import lan, listed  # noqa: F401 - `lan` is a fixture
-from tests.unit.support.world import host_of, until
+from tests.unit.support.memory_lan import listed
+from tests.unit.support.world import crash, host_of, until
 
-# ruff: noqa: F811 - the tests request the imported fixture by its name
 pytestmark = [pytest.mark.virtual_time, pytest.mark.usefixtures("lan")]
 
 

@@ -17,7 +17,7 @@ from failover.net.tickets import Ticket
 from failover.node.discovery.shared_codes import CODES_MAX
 from tests.support.tiers import slow
 from tests.unit.support.memory_lan import MemoryLan, listed
-from tests.unit.support.world import Ledger, Player, World, host_of, in_virtual_time, move, until
+from tests.unit.support.world import Ledger, Player, crash, host_of, in_virtual_time, move, until
 
 pytestmark = [pytest.mark.trio(run=in_virtual_time), pytest.mark.usefixtures("lan")]
 
@@ -35,11 +35,6 @@ def listeners(lan: MemoryLan) -> int:
 async def shared(players: list[Player], code: str | None) -> None:
     """Wait until every player's `invitation` has this code."""
     await until(lambda: all(getattr(each.member.invitation, "code", None) == code for each in players))
-
-
-async def crash(world: World, player: Player) -> None:
-    world.air.lose(player.address)
-    await player.close()
 
 
 async def redeem(code: str) -> str:

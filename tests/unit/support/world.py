@@ -307,3 +307,9 @@ def move(world: World, player: Player, ip: str) -> None:
     transport = world.air._ends.pop(player.address)
     transport.address = player.address = Address(ip, player.address.port)
     world.air._ends[player.address] = transport
+
+
+async def crash(world: World, player: Player) -> None:
+    """Close a member without letting it send anything more."""
+    world.air.lose(player.address)
+    await player.close()
