@@ -270,6 +270,7 @@ async def reopened(world: World, player: Player, storage: MemoryStorage) -> Play
     return await world.open(storage=storage, at=player.address)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("commands", [[], [b"by the majority"]])
 async def test_a_member_that_did_nothing_alone_returns_to_the_majority(commands: list[bytes]) -> None:
     async with trio.open_nursery() as nursery:

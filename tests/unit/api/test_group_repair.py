@@ -74,6 +74,7 @@ async def replace_disk(machines, number):
     await whole(machines, 20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_names", [True, False], ids=["DNS names", "edited addresses"])
 @pytest.mark.parametrize("is_crash", [True, *long(False)], ids=["crash", "close"])
 async def test_a_cluster_returns_when_all_computers_have_new_addresses(world, has_names, is_crash):
@@ -183,6 +184,7 @@ async def test_a_second_cluster_is_reported_on_both_sides_until_it_is_gone(world
     assert machines.running[0].member.state == (b"kept",)
 
 
+@pytest.mark.slow
 async def test_the_epoch_after_recovery_exceeds_epochs_that_the_survivor_never_saw(world):
     machines = await started(world)
     await crash(machines, 0)
@@ -287,6 +289,7 @@ async def test_former_selves_are_removed_promptly_and_not_logged_as_this_member(
     assert "was removed" not in caplog.text
 
 
+@pytest.mark.slow
 async def test_a_replacement_at_a_new_address_joins_with_an_edited_address_list(world):
     machines = await started(world)
     await crash(machines, 2)

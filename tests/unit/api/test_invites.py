@@ -75,6 +75,7 @@ async def test_a_member_being_removed_never_receives_a_valid_invite_secret(world
     assert len(host.member.status().members) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wrong_by_s", [-5 * HOUR_S, 5 * HOUR_S])
 async def test_invite_expiry_is_unaffected_by_the_inviters_clock_skew(world, wrong_by_s):
     calendar = Calendar()

@@ -225,6 +225,7 @@ async def test_removing_a_non_member_is_refused(world):
         await players[0].member.remove(failover.MemberId(b"s" * 32))
 
 
+@pytest.mark.slow
 async def test_a_late_joiner_gets_a_snapshot(world):
     timing = failover.Timing(snapshot_entries=50, kept_entries=10)
     settings = failover.Settings(timing=timing)

@@ -96,6 +96,7 @@ async def test_a_silent_member_disconnects_and_reconnects_on_every_member(world,
     assert histories(players, players) == {"+"}
 
 
+@pytest.mark.slow
 async def test_the_timeout_is_a_setting(world):
     players = await world.cluster(3, settings=failover.Settings(disconnect_after_s=8))
     await trio.sleep(1)

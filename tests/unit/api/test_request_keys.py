@@ -45,6 +45,7 @@ async def test_retrying_a_key_after_a_restart_returns_the_same_reply(world):
     assert players[0].machine.commands == [b"buy"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hands_over", [False, True])
 async def test_a_request_that_never_reached_the_host_is_applied_on_retry(world, hands_over):
     players, storage = await three(world)
@@ -219,6 +220,7 @@ async def test_a_delayed_duplicate_is_not_applied_after_a_retry_was_refused(worl
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_asked_since", [False, True])
 async def test_a_retry_after_a_restart_reports_what_was_actually_applied(world, has_asked_since):
     """A late proposal for an earlier run is applied only if the new run has not had a request applied since."""

@@ -16,6 +16,7 @@ async def test_an_invalid_request_body_raises_usage_error(world, body):
         await founder.member.request(body)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 1_200, 65_536])
 async def test_requests_of_all_sizes_arrive(world, size):
     players = await world.cluster(3)
@@ -48,6 +49,7 @@ async def test_requests_in_flight_raise_outcome_unknown_when_the_member_closes(w
     assert outcomes == ["unknown"]
 
 
+@pytest.mark.slow
 async def test_requests_are_applied_once_despite_lost_and_duplicated_datagrams(nursery):
     world = World(nursery, Air(loss=0.1, doubled=0.2))
     players = await world.cluster(3)

@@ -112,6 +112,7 @@ async def test_the_guess_limit_holds_for_the_whole_cluster(world):
     assert 1 <= checked <= 1 + SEARCH_TIMEOUT_S // GUESS_INTERVAL_S
 
 
+@pytest.mark.slow
 async def test_a_removal_revokes_a_code_that_was_taken_over(world, lan):
     ada, *others = await world.cluster(3)
     code = await ada.member.short_code(listed="Cards")
@@ -241,6 +242,7 @@ async def test_a_member_on_the_same_lan_takes_over_before_a_remote_one(world, mo
     assert serving([remote, near]) == [near]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("obstacle", ["older library", "port in use"])
 async def test_the_next_member_takes_over_if_the_first_cannot(world, monkeypatch, obstacle):
     ada, ben, cyn = await world.cluster(3)

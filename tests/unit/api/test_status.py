@@ -84,6 +84,7 @@ async def test_failures_survived_does_not_dip_during_a_voter_change(world, nurse
     assert seen == {2, 1}, "five voters survive two failures, and three survive one"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [3, *long(5)])
 async def test_the_host_may_fail_as_soon_as_it_reports_surviving_a_failure(world, air, size):
     """During a voter change, the others need the host until they have the entry that completes the change."""

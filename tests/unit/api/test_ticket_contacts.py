@@ -15,6 +15,7 @@ from tests.unit.support.world import in_virtual_time, move
 pytestmark = pytest.mark.trio(run=in_virtual_time)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("inviter", [4, *long(0)], ids=["follower", "host"])
 async def test_a_ticket_names_present_members_and_outlives_its_inviter(world, inviter):
     players = await world.cluster(7)

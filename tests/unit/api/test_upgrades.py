@@ -125,6 +125,7 @@ async def table(
 # --- upgrading the rules version ---
 
 
+@pytest.mark.slow
 async def test_the_version_is_upgraded_when_the_last_member_updates() -> None:
     async with table() as players:
         for number in (2, 0, 1):
@@ -244,6 +245,7 @@ def cut_off_when_it_raises(host: Player, after_s: float) -> list[float]:
     return appended_at
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_snapshot", [False, True])
 async def test_a_member_absent_during_an_upgrade_catches_up_from_the_log_or_a_snapshot(
     has_snapshot: bool,
@@ -357,6 +359,7 @@ async def test_an_old_program_is_rejected_after_an_upgrade_and_its_storage_is_un
         assert back.machine.commands == [b"rules 2", b"MEANWHILE"] == players.players[0].machine.commands
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_snapshot", [False, True])
 async def test_an_old_program_stops_when_it_learns_of_an_upgrade_and_loses_no_data(
     has_snapshot: bool,

@@ -67,6 +67,7 @@ async def test_status_and_events_distinguish_a_witness_from_players(world):
     assert witness.member.status().digest == b""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("players", "voting"),
     [(1, {1}), (2, {1, 2, "w"}), (3, {1, 2, 3}), (4, {1, 2, 3, 4, "w"}), (5, {1, 2, 3, 4, 5})],
@@ -264,6 +265,7 @@ async def test_a_witness_compacts_its_log_and_its_snapshot_restores_a_lagging_pl
         assert witness.member.id not in [event.host for event in player.events(failover.HostChanged)]
 
 
+@pytest.mark.slow
 async def test_a_restarted_witness_keeps_the_membership_and_the_committed_entries(world, air):
     storage = failover.MemoryStorage()
     (ada, ben), witness = await witnessed(world, storage=storage, settings=SHORT_LOGS)

@@ -101,39 +101,39 @@ async def test_a_watcher_gets_the_current_entries_and_then_each_change(world):
         assert await watcher.event() == {"key": "a1", "value": None}
 
 
-@pytest.mark.parametrize(
-    ("method", "path", "body", "headers", "status"),
-    [
-        ("PUT", "/kv/a", b"x" * 60_001, {}, 413),
-        ("PUT", "/kv/" + "k" * 1_025, b"", {}, 400),
-        ("PUT", "/kv/", b"", {}, 404),
-        ("PUT", "/kv/%FF", b"", {}, 400),
-        ("PUT", "/kv/a", b"", {"if_match": "*"}, 412),
-        ("PUT", "/kv/a", b"", {"if_match": '"abc"'}, 412),
-        ("PUT", "/kv/a", b"", {"content_range": "bytes 0-0/2"}, 400),
-        ("GET", "/kv?prefx=a", b"", {}, 400),
-        ("GET", "/kv?watch=maybe", b"", {}, 400),
-        ("GET", "/kv?limit=1.5", b"", {}, 400),
-        ("GET", "/kv?limit=1&limit=2", b"", {}, 400),
-        ("PUT", "/topic", b'{"topic": "\\u0000paused"}', {}, 400),
-        ("PUT", "/message", b'{"topic": "\\u0000paused", "message": 1}', {}, 400),
-        ("GET", "/topic/%00paused", b"", {}, 400),
-        ("DELETE", "/topic/%00paused", b"", {}, 400),
-        ("GET", "/message/%00paused", b"", {}, 400),
-        ("PUT", "/kv/a", b"", {"idempotency_key": "k" * 129}, 400),
-        ("PUT", "/kv/a", b"", {"idempotency_key": "k" * 129, "if_match": '"abc"'}, 400),
-        ("GET", "/kv?limit=0", b"", {}, 400),
-        ("GET", "/kv?limit=nan", b"", {}, 400),
-        ("GET", "/kv?" + "a=1&" * 17, b"", {}, 400),
-        ("PATCH", "/kv/a", b"", {}, 405),
-        ("GET", "/else", b"", {}, 404),
-    ],
-)
-async def test_an_invalid_request_is_rejected_with_an_explanation(two, method, path, body, headers, status):
-    reply = await two[0].ask(method, path, body, **headers)
-    assert reply.status == status
-    assert len(reply.json()["error"]) > 10
-    assert (await two[0].ask("GET", "/live")).status == 200, "the connection is still usable"
+INVALID_REQUESTS = [
+    ("PUT", "/kv/a", b"x" * 60_001, {}, 413),
+    ("PUT", "/kv/" + "k" * 1_025, b"", {}, 400),
+    ("PUT", "/kv/", b"", {}, 404),
+    ("PUT", "/kv/%FF", b"", {}, 400),
+    ("PUT", "/kv/a", b"", {"if_match": "*"}, 412),
+    ("PUT", "/kv/a", b"", {"if_match": '"abc"'}, 412),
+    ("PUT", "/kv/a", b"", {"content_range": "bytes 0-0/2"}, 400),
+    ("GET", "/kv?prefx=a", b"", {}, 400),
+    ("GET", "/kv?watch=maybe", b"", {}, 400),
+    ("GET", "/kv?limit=1.5", b"", {}, 400),
+    ("GET", "/kv?limit=1&limit=2", b"", {}, 400),
+    ("PUT", "/topic", b'{"topic": "\\u0000paused"}', {}, 400),
+    ("PUT", "/message", b'{"topic": "\\u0000paused", "message": 1}', {}, 400),
+    ("GET", "/topic/%00paused", b"", {}, 400),
+    ("DELETE", "/topic/%00paused", b"", {}, 400),
+    ("GET", "/message/%00paused", b"", {}, 400),
+    ("PUT", "/kv/a", b"", {"idempotency_key": "k" * 129}, 400),
+    ("PUT", "/kv/a", b"", {"idempotency_key": "k" * 129, "if_match": '"abc"'}, 400),
+    ("GET", "/kv?limit=0", b"", {}, 400),
+    ("GET", "/kv?limit=nan", b"", {}, 400),
+    ("GET", "/kv?" + "a=1&" * 17, b"", {}, 400),
+    ("PATCH", "/kv/a", b"", {}, 405),
+    ("GET", "/else", b"", {}, 404),
+]
+
+
+async def test_an_invalid_request_is_rejected_with_an_explanation(two):
+    for method, path, body, headers, status in INVALID_REQUESTS:
+        reply, request = await two[0].ask(method, path, body, **headers), (method, path, headers)
+        assert reply.status == status, request
+        assert len(reply.json()["error"]) > 10, request
+        assert (await two[0].ask("GET", "/live")).status == 200, f"the connection is unusable after {request}"
 
 
 async def test_a_misspelled_query_parameter_is_rejected_but_a_foreign_one_is_ignored(two):

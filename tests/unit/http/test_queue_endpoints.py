@@ -99,9 +99,9 @@ async def test_python_and_http_clients_share_the_queue_and_http_clients_keep_the
         assert (await client.ask("POST", f"/taken/{taken['id']}/done")).status == 200
 
 
-@pytest.mark.parametrize("name", ["", "1", "1-", "-1", "1-2-3", "a-b", "1" * 30 + "-1"])
-async def test_a_malformed_message_id_is_rejected(two, name):
-    assert (await two[0].ask("POST", f"/taken/{name}/done")).status in (400, 404)
+async def test_a_malformed_message_id_is_rejected(two):
+    for name in ["", "1", "1-", "-1", "1-2-3", "a-b", "1" * 30 + "-1"]:
+        assert (await two[0].ask("POST", f"/taken/{name}/done")).status in (400, 404), name
 
 
 @pytest.mark.parametrize(

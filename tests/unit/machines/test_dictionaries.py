@@ -192,6 +192,7 @@ async def test_invalid_or_oversized_writes_raise_and_a_full_dictionary_raises_fu
     await board.set("3", bytes(60_000))
 
 
+@pytest.mark.slow
 async def test_a_watch_yields_changes_in_order_across_a_host_migration(nursery):
     world = World(nursery, Air(doubled=0.1))
     players, all_boards = await boards(world, 3)

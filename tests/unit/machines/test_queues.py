@@ -178,6 +178,7 @@ async def test_a_running_consumer_keeps_its_item_beyond_hold_s(world, nursery):
     nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_an_item_of_an_unresponsive_consumer_is_redelivered_and_its_ack_fails(world, nursery):
     players, (one, two, three) = await desks(world, nursery, 3)
     await one.put("jobs", 1)

@@ -66,6 +66,7 @@ def round_trips_ms(profile, seconds, step_s):
     return [1000 * (back - sent) for sent, back in echoes]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("profile", "expected_ms"),
     [

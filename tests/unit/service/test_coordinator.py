@@ -145,6 +145,7 @@ async def test_a_machine_without_a_command_does_not_stay_the_host(service, comma
     assert (await service.machines[0].service())["is_up"]
 
 
+@pytest.mark.slow
 async def test_the_last_machine_with_a_command_takes_over_from_a_dead_host(service):
     await service.start("server", None, "server")
     service.unplug(service.host())
@@ -191,6 +192,7 @@ async def test_a_hand_over_lets_the_command_finish_before_the_lease_is_given_up(
     assert [run.status for run in service.runs] == [1, None]
 
 
+@pytest.mark.slow
 async def test_a_hand_over_to_a_machine_without_a_command_is_refused(service):
     await service.start("server", None, "server")
     assert await service.follower().post("/hand-over?to=m1") == 409
@@ -198,6 +200,7 @@ async def test_a_hand_over_to_a_machine_without_a_command_is_refused(service):
     assert (len(service.runs), service.running()) == (1, ["m0"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("others", ["server", None])
 async def test_removing_the_host_lets_the_command_finish(service, others):
     host, follower, _ = await service.start("server", others, others)
@@ -220,6 +223,7 @@ async def test_a_host_that_has_just_failed_can_be_removed(service):
     assert await follower.post("/members/m0/remove") == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "name", "status"), [(3, "m2", 200), (1, "m0", 409)])
 async def test_removing_a_follower_or_the_only_voter_leaves_the_command_running(service, size, name, status):
     host, *_ = await service.start(*["server"] * size)

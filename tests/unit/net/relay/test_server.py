@@ -192,6 +192,7 @@ def flood(world, flooders, seconds, each_step):
         world.log.clear()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("limits", "ip", "reason"),
     [

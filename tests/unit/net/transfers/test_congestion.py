@@ -101,6 +101,7 @@ class Line:
         return self.alice.peers.counters["transfer: chunks sent again"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", [0.0, 0.02, *long(0.01)])
 @pytest.mark.parametrize("buffer_s", [0.02, 0.1, 0.2])
 def test_a_transfer_fills_a_home_uplink_and_adds_little_queueing_delay(loss, buffer_s):
@@ -131,6 +132,7 @@ def test_utilization_is_high_across_bandwidths_and_round_trip_times(mbit, round_
     assert line.run(1 + 15 * round_trip_s) > least
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("jitter_s", [0.01, 0.02])
 def test_jitter_and_reordering_are_not_mistaken_for_loss_or_congestion(jitter_s):
     line = Line(10, 0.040, jitter_s=jitter_s)
@@ -257,6 +259,7 @@ def test_pacing_spreads_the_window_over_the_round_trip():
     assert controller.window < left < 2 * controller.window + 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("mbit", "round_trip_s", "buffer_s"), [(100, 0.001, 0.001), (300, 0.001, 0.0003)])
 def test_delayed_acks_do_not_throttle_a_short_path_with_a_small_buffer(mbit, round_trip_s, buffer_s):
     """The window is small on such a path, so a receiver that acknowledged only every 32nd chunk would always wait
