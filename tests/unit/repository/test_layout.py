@@ -48,3 +48,18 @@ def test_the_modules_directly_in_tests_are_documented_commands():
     text = "".join(page.read_text(encoding="utf-8") for page in pages)
     commands = set(re.findall(r"python3? (?:-m )?tests[./](\w+)", text))
     assert {path.stem for path in TESTS.glob("*.py") if path.name not in SPECIAL_FILES} <= commands
+
+
+def test_every_test_file_and_module_that_a_page_or_a_comment_mentions_exists():
+    folders = ("failover", "demo_game", "docs", "tests")
+    texts = [path for top in folders for path in (ROOT / top).rglob("*") if path.suffix in (".py", ".md")]
+    missing = []
+    for path in [*texts, ROOT / "README.md", ROOT / "CONTRIBUTING.md"]:
+        text = path.read_text(encoding="utf-8")
+        modules = re.findall(r"(?:-m |\")(tests(?:\.\w+)+)", text)
+        for name in [*re.findall(r"(?<![\w/])tests/[\w/]+\.py\b", text), *modules]:
+            stem = ROOT / name.removesuffix(".py").replace(".", "/")
+            # A dotted name may end in an attribute of the module.
+            if not (stem.is_dir() or any(each.with_suffix(".py").exists() for each in (stem, stem.parent))):
+                missing.append(f"{path.relative_to(ROOT)}: {name}")
+    assert missing == []
