@@ -149,7 +149,7 @@ def witness_one_game(storage: Path, ticket: str | None, **options: Any) -> None:
     """
 
     async def run() -> None:
-        game = WitnessedGame(storage, Options(**options), click.echo)
+        game = WitnessedGame(storage, Options(is_brief=True, **options), click.echo)
         await game.run(NewTicket(ticket) if ticket is not None else None)
 
     trio.run(_run_until_signal, run)

@@ -50,6 +50,8 @@ class Options:
     """Public addresses to advertise to players. With `ports`, they have no port, and each game adds its own."""
     relay: str | Sequence[str] | None = None
     settings: failover.Settings = field(default_factory=failover.Settings)
+    is_brief: bool = False
+    """Whether to log only what happens to the witness itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +74,7 @@ class WitnessedGame:
     def __init__(self, path: Path, options: Options, output: Callable[[str], None]) -> None:
         self._path = path
         self._options = options
-        self._log = GameLog(output, trio.current_time)
+        self._log = GameLog(output, trio.current_time, options.is_brief)
         self._ticket: NewTicket | None = None
         """The ticket to use for the next attempt to open the witness."""
         self._scope = trio.CancelScope()

@@ -28,9 +28,11 @@ class GameLog:
     Args:
         output: Called with each line of output.
         clock: Returns the current time in seconds.
+        is_brief: Whether to leave out the events that concern only the other members.
     """
 
-    def __init__(self, output: Callable[[str], None], clock: Callable[[], float]) -> None:
+    def __init__(self, output: Callable[[str], None], clock: Callable[[], float], is_brief: bool = False) -> None:
+        self._is_brief = is_brief
         self._output = output
         self._clock = clock
         self._lines = TokenBucket(LINES_PER_S, LINES_BURST, clock())
@@ -55,6 +57,8 @@ class GameLog:
     def opened(self, witness: failover.Witness, *, has_joined: bool) -> None:
         """Log that the witness has joined or resumed a game, with its port and the other members."""
         self._witness = witness
+        if self._is_brief:
+            return
         self._learn_names()
         others = ", ".join(sorted(name for member, name in self._names.items() if member != witness.id))
         how = "joined" if has_joined else "resumed"
@@ -62,6 +66,8 @@ class GameLog:
 
     def on_event(self, event: failover.Event) -> None:
         """Log one of the witness's events."""
+        if self._is_brief and not isinstance(event, failover.Rejoined):
+            return
         self._learn_names()
         if line := self._line(event):
             self.write(line)
@@ -115,4 +121,4 @@ def _describe_vote(status: failover.Status, votes: bool) -> str:
     players = f"{', '.join(others)} and {last}" if others else last
     if votes:
         return f"Voting as a witness for {players}. If one of them crashes, the game continues."
-    return f"Standing by: this witness's vote is not needed by {players} right now."
+    return f"Standing by: {players} do not need this witness's vote right now."

@@ -197,6 +197,6 @@ def test_two_players_with_a_witness_continue_when_the_host_is_killed(stack, tmp_
     killed, survivor = time.monotonic(), bjoern if host is ada else ada
     wait_for(lambda: survivor.answers_since(killed + 0.1) > 2, "the survivor to make moves")
     assert third.end(signal.SIGINT) == 0
-    assert sum(line.startswith(("Voting", "Standing by")) for line in third.lines) == 1, third.lines
+    assert len(third.lines) == 1, third.lines
     assert survivor.end(signal.SIGTERM) == 0
     assert verify(load_untrusted(survivor.replay_file)).is_valid
