@@ -136,10 +136,11 @@ def witness(
     with _plain_output():
         _print_line("", f"storing games in {folder}; to add a game, put its ticket in {folder / TICKETS}")
         was_signaled = trio.run(_run_until_signal, partial(server.run, given))
-    if not was_signaled:
-        raise click.ClickException(
-            "no games to witness: no game could be joined with a ticket, and there is no stored game to resume"
-        )
+        if not was_signaled:
+            raise click.ClickException(
+                "no games to witness: no game could be joined with a ticket, and there is no stored game to resume"
+            )
+        _print_line("", "shut down; this witness remains a member and will resume its games when restarted")
 
 
 def witness_one_game(storage: Path, ticket: str | None, **options: Any) -> None:
@@ -210,9 +211,6 @@ async def _run_until_signal(work: Callable[[], Awaitable[None]]) -> bool:
         with trio.open_signal_receiver(*shutdown_signals()) as signals:
             async for _ in signals:
                 was_signaled = True
-                _print_line(
-                    "", "shutting down; this witness remains a member and will resume its games when restarted"
-                )
                 nursery.cancel_scope.cancel()
 
     async with open_unwrapping_nursery() as nursery:
