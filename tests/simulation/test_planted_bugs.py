@@ -56,7 +56,13 @@ def test_a_planted_bug_is_removed_after_the_search(monkeypatch):
     assert {name: getattr(Core, name) for name in dir(Core)} == before
 
 
-@pytest.mark.parametrize("kind", ["ordinary", *(kind for kind, _ in KINDS)])
+COVERED_KINDS = {"ordinary", *(Plan.draw(seed).kind for seed in range(6))}
+"""Kinds of run that test_random_faults.py already runs without a planted bug in CI."""
+
+
+@pytest.mark.parametrize(
+    "kind", [*(kind for kind, _ in KINDS if kind not in COVERED_KINDS), *long(*sorted(COVERED_KINDS))]
+)
 @pytest.mark.parametrize("seed", [0, *long(1, 2)])
 def test_runs_without_a_planted_bug_pass(kind, seed):
     Trial(seed, plan=Plan.draw(seed, kind)).run()

@@ -19,9 +19,9 @@ from tests.simulation.support.core.trial import Trial
 from tests.simulation.support.levels import LEVELS, Variation
 
 ROOT = Path(__file__).parents[2]
-SEEDS = {"core": (*range(13), 14, 15, *range(17, 24)), "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32)}
+SEEDS = {"core": (*range(6), 8, 9, 10, 14, 15, 17, 21, 22, 23), "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32)}
 """Quick seeds that together cover all expected events. Use `python -m tests.simulation` to find others."""
-LONG_SEEDS = {"core": (13, 16, 113, 221), "stack": (0, 2, 3, 5, 6, 7, 9, 30, 61)}
+LONG_SEEDS = {"core": (6, 7, 11, 12, 13, 16, 18, 19, 20, 113, 221), "stack": (0, 2, 3, 5, 6, 7, 9, 30, 61)}
 ALSO_EXPECTED = {
     "core": ("witness led", "fitness changed", "snapshot kept", "stopped: higher term"),
     "stack": (
@@ -85,8 +85,8 @@ def test_the_median_election_takes_under_a_second_and_none_takes_fifteen():
     ("level", "seeds"),
     [
         case("core", (4, 9, 10)),
-        case("stack", (16, 27)),  # without and with storage files
-        *(case("stack", (seed,), is_long=True) for seed in (3, 5, 11, 20)),
+        case("stack", (27,)),  # has storage files
+        *(case("stack", (seed,), is_long=True) for seed in (3, 5, 11, 16, 20)),
     ],
     ids=str,
 )

@@ -179,7 +179,7 @@ def _was_answered(reply):
 @pytest.mark.parametrize(
     "seeds", [range(2), *long(range(2, 4), *(range(n, n + 12) for n in range(4, 100, 12)))], ids=str
 )
-@pytest.mark.parametrize("prepare", [tic_tac_toe, eights, quiz])
+@pytest.mark.parametrize("prepare", [eights, quiz, *long(tic_tac_toe)])
 def test_an_example_survives_crashes_partitions_and_restarts(prepare, seeds, monkeypatch):
     game, act, check = prepare(monkeypatch)
     audit = Audit(monkeypatch)
