@@ -197,7 +197,7 @@ class PeerDirectory:
             for noted in self._startup.known.members:
                 members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
         # Include all Raft members, because a membership change takes effect before its entry is applied.
-        for member in self._engine.view.members:
+        for member in sorted(self._engine.view.members):  # a set has a different order in each process
             info = self._stored_records.infos.get(member)
             members[member] = members.get(member) or (info.parsed_addresses() if info is not None else ())
         for member in self._announced.keys() & members.keys():
