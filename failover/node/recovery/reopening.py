@@ -22,6 +22,8 @@ class _MemberOrWitness(Protocol):
 
 M = TypeVar("M", bound=_MemberOrWitness)
 
+_CAUSED_BY_STOP = (Closed, OutcomeUnknown)
+
 
 async def run_member(
     opener: Callable[[], AbstractAsyncContextManager[M]],
@@ -66,9 +68,15 @@ async def _run_until_stopped(
     async def run_main(main: Callable[[M], Awaitable[object]]) -> None:
         try:
             await main(member)
-        except Exception as error:
-            if not (has_stopped.is_set() and _is_caused_by_stop(error)):
+        except _CAUSED_BY_STOP:
+            if not has_stopped.is_set():
                 raise
+        except BaseExceptionGroup as group:
+            # The group also holds `Cancelled` if the stop has already canceled the other tasks of `main`.
+            if not has_stopped.is_set():
+                raise
+            if (others := group.split(_CAUSED_BY_STOP)[1]) is not None:
+                raise others from group.__cause__
         nursery.cancel_scope.cancel()
 
     async with open_unwrapping_nursery() as nursery:
@@ -82,9 +90,3 @@ async def _run_until_stopped(
     if on_event is not None:
         for event in member.poll():  # `main` can notice the stop before the loop above has read every event
             on_event(event)
-
-
-def _is_caused_by_stop(error: BaseException) -> bool:
-    if isinstance(error, BaseExceptionGroup):
-        return all(map(_is_caused_by_stop, error.exceptions))
-    return isinstance(error, Closed | OutcomeUnknown)

@@ -51,6 +51,16 @@ async def keep_requesting(member):
             nursery.start_soon(request_forever, member)
 
 
+async def fail_while_canceled(member):
+    """Fail with a group of `Closed` and `Cancelled`, as when a call runs just before its task is canceled."""
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(trio.sleep_forever)
+        try:
+            await trio.sleep_forever()
+        finally:
+            member.check_open()
+
+
 async def request_forever(member):
     while True:
         await member.request(b"move", timeout=1e6)
@@ -65,7 +75,7 @@ async def start(world, nursery, main, **options):
     return ada, guest
 
 
-@pytest.mark.parametrize("main", [idle, keep_requesting])
+@pytest.mark.parametrize("main", [idle, keep_requesting, fail_while_canceled])
 async def test_the_member_rejoins_each_time_the_game_continues_without_it(world, nursery, main):
     ada, guest = await start(world, nursery, main)
     for count in (1, 2):
