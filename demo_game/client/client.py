@@ -128,7 +128,7 @@ class Client:
         # The recording and the hashes of an abandoned copy of the game must not carry over.
         self.agreement = Agreement()
         self.replays.recorder.restored(Table())
-        return Hexhold(self.replays.recorder, self.config.journal, self.agreement, self.attacks)
+        return Hexhold(self.replays.recorder, self.replays, self.config.journal, self.agreement, self.attacks)
 
     def _open(self) -> None:
         folder = self.config.data
@@ -415,7 +415,6 @@ class Client:
             self._start_task()
         if not self.is_rejoining:
             self.host_changes.on_table(table, now)
-            self.replays.on_table(table)
         self._update_status(now)
         for kind, value in (("ticket", self.ticket), ("code", self.code)):
             if value and value != self._journaled[kind]:

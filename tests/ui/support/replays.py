@@ -41,9 +41,9 @@ class RecordedTable(Hexhold):
 
 
 @lru_cache(maxsize=16)
-def short_game(rounds: int = 4) -> Replay:
+def short_game(rounds: int = 4, *observers: Observer) -> Replay:
     """Return the replay of a game with two humans, two bots and one host migration on the small map."""
-    kept = RecordedTable()
+    kept = RecordedTable(*observers)
     count = 0
 
     def do(command: Command, sender: bytes | None = None) -> None:
