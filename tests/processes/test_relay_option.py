@@ -18,7 +18,7 @@ from tests.lab.support.relayed_cluster import RelayProcess
 from tests.processes.support.sidecars import FAILOVER, sidecars
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.ui.support.scenes import status_of, table_of
-from tests.unit.demo_game.window.test_internet_play import in_settings, shown
+from tests.unit.demo_game.support.desk import in_settings, shown
 from tests.unit.rooms.support.games import Diary
 
 pytestmark = pytest.mark.usefixtures("rooms_folder")

@@ -8,9 +8,8 @@ import pytest
 
 from demo_game.window.screens import advice
 from tests.support.waiting import DEADLINE_S
+from tests.ui.support.games import attackable, my_turn, play_once
 from tests.ui.support.screen import Screen, Window
-from tests.ui.test_solo import attackable, my_turn
-from tests.ui.test_whole_game import play_once
 
 
 def played_to_the_end(window: Window) -> None:

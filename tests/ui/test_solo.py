@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import time
-from typing import Any
 
 import pytest
 
 from tests.support.tiers import long
+from tests.ui.support.games import attackable, my_turn
 from tests.ui.support.screen import HEIGHT, WIDTH, Screen, Window, until
 
 
@@ -33,16 +33,6 @@ def at_the_board(screen: Screen, *options: str) -> Window:
     return window
 
 
-def my_turn(window: Window) -> int:
-    """Wait for the player's turn; return its number."""
-
-    def turn(facts: dict[str, Any]) -> int | None:
-        table = facts["table"]
-        return table["turn"] if table["seat"] == table["place"] else None
-
-    return window.see(turn, "its own turn")
-
-
 def move_cursor(window: Window, key: str) -> int:
     """Press a key and wait until the cursor is on another territory; return that."""
     before = window.table["cursor"]
@@ -65,16 +55,6 @@ def attack_by_key(window: Window, target: int) -> bool:
     chosen = target if goes_on else -1
     window.see(lambda f: f["table"]["chosen"] == chosen and not f["table"]["pending"], f"{chosen} chosen")
     return goes_on
-
-
-def attackable(window: Window) -> tuple[int, int]:
-    """Return the source and target of the attack with the largest dice advantage."""
-    from demo_game.rules import rules
-
-    table = window.table
-    position = rules.parse_position(table["position"])
-    best = max(rules.attacks(position), key=lambda a: position.dice[a.source] - position.dice[a.target])
-    return best.source, best.target
 
 
 def test_solo_game_can_be_played_with_the_mouse(screen: Screen) -> None:

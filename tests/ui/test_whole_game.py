@@ -8,31 +8,9 @@ import pytest
 
 from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
-from demo_game.rules import rules
-from demo_game.rules.bots import Skill, decide
 from tests.support.waiting import DEADLINE_S
-from tests.ui.support.games import host_of, joined_by_code, moved_from, started, wait_for_votes
+from tests.ui.support.games import host_of, joined_by_code, moved_from, play_once, started, wait_for_votes
 from tests.ui.support.screen import Screen, Window
-
-
-def play_once(window: Window) -> bool:
-    """Make one move with the mouse and keyboard if it is this player's turn, and return whether it was."""
-    table = window.table
-    if table["phase"] != "PLAY" or table["seat"] != table["place"] or window.facts["overlays"]:
-        return False
-    position = rules.parse_position(table["position"])
-    move = decide(position, Skill.MEDIUM)
-    if isinstance(move, rules.EndTurn):
-        window.keys("space")
-    else:
-        if table["chosen"] != move.source:
-            window.click_at(*table["spots"][move.source])
-        window.click_at(*table["spots"][move.target])
-    deadline = time.monotonic() + 1.0
-    before = (table["turn"], table["step"])
-    while time.monotonic() < deadline and (window.table["turn"], window.table["step"]) == before:
-        time.sleep(0.02)
-    return True
 
 
 def table_from_the_menu(screen: Screen) -> Window:

@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from demo_game.rules import rules
+from demo_game.rules.bots import Skill, decide
 from demo_game.table.agreement import BROADCAST_INTERVAL_S
 from demo_game.table.machine import DIGEST_EVERY
 from demo_game.window.screens.host_banner import BANNER_S
@@ -180,3 +182,41 @@ def play_until_digests_match(windows: list[Window], headless: int = 0) -> None:
         time.sleep(BROADCAST_INTERVAL_S)
     for window in windows:
         window.see(lambda f: f["table"]["agreement"][1:] == everyone or None, "matching digests")
+
+
+def my_turn(window: Window) -> int:
+    """Wait for the player's turn; return its number."""
+
+    def turn(facts: dict[str, Any]) -> int | None:
+        table = facts["table"]
+        return table["turn"] if table["seat"] == table["place"] else None
+
+    return window.see(turn, "its own turn")
+
+
+def attackable(window: Window) -> tuple[int, int]:
+    """Return the source and target of the attack with the largest dice advantage."""
+    table = window.table
+    position = rules.parse_position(table["position"])
+    best = max(rules.attacks(position), key=lambda a: position.dice[a.source] - position.dice[a.target])
+    return best.source, best.target
+
+
+def play_once(window: Window) -> bool:
+    """Make one move with the mouse and keyboard if it is this player's turn, and return whether it was."""
+    table = window.table
+    if table["phase"] != "PLAY" or table["seat"] != table["place"] or window.facts["overlays"]:
+        return False
+    position = rules.parse_position(table["position"])
+    move = decide(position, Skill.MEDIUM)
+    if isinstance(move, rules.EndTurn):
+        window.keys("space")
+    else:
+        if table["chosen"] != move.source:
+            window.click_at(*table["spots"][move.source])
+        window.click_at(*table["spots"][move.target])
+    deadline = time.monotonic() + 1.0
+    before = (table["turn"], table["step"])
+    while time.monotonic() < deadline and (window.table["turn"], window.table["step"]) == before:
+        time.sleep(0.02)
+    return True

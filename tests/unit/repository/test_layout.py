@@ -36,11 +36,10 @@ def test_helpers_and_programs_are_apart_from_tests():
     assert [path for path in files if is_test(path) == is_in_a_helper_folder(path)] == []
 
 
-def test_the_tests_of_the_library_import_no_test_file():
+def test_no_test_file_is_imported():
     """Code that two test files share belongs in a helper module."""
-    files = [path for path in FILES if {"demo_game", "ui"}.isdisjoint(path.parts)]
-    pattern = re.compile(r"^ *(?:from|import) tests\.(?!unit\.demo_game)[\w.]*\.test_", re.M)
-    assert [path for path in files if pattern.search((TESTS / path).read_text(encoding="utf-8"))] == []
+    pattern = re.compile(r"^ *(?:from|import) tests\.[\w.]*\.test_", re.M)
+    assert [path for path in FILES if pattern.search((TESTS / path).read_text(encoding="utf-8"))] == []
 
 
 def test_the_modules_directly_in_tests_are_documented_commands():

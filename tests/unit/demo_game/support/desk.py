@@ -9,6 +9,7 @@ from demo_game.client.config import SessionConfig
 from demo_game.window.data.saved import Saved
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.game import Game, Services
+from demo_game.window.screens.menu import Menu
 
 
 class Desk:
@@ -40,3 +41,17 @@ class Desk:
         assert box is not None, f"there is no {name}"
         self.game.press(*box.middle)
         self.page()
+
+
+def shown(desk):
+    return " ".join(getattr(item, "text", "") for item in desk.page().items)
+
+
+def in_settings(folder, **typed):
+    desk = Desk(folder)
+    desk.game.show(Menu(desk.game))
+    desk.press("settings")
+    for name, text in typed.items():
+        desk.press(name)
+        desk.game.type(text)
+    return desk

@@ -18,30 +18,15 @@ from demo_game.play.join_errors import explain_unreachable
 from demo_game.play.network_text import ONLY_LINK, TOO_MANY_OFFLINE, WARN_AFTER_S, CrashWarning, code_reach
 from demo_game.window.data.saved import Saved
 from demo_game.window.screens.lobby import Lobby
-from demo_game.window.screens.menu import Menu
 from demo_game.window.screens.network_card import Network
 from failover.net.addresses import Address
 from failover.net.relay.client import _REFUSALS, RelayClient
 from failover.node.bootstrap.join_diagnosis import describe_no_response
 from tests.support.waiting import wait_for
 from tests.ui.support.scenes import RELAY, RELAY_DOWN, TICKET, played, status_of, table_of, with_relay
-from tests.unit.demo_game.support.desk import Desk
+from tests.unit.demo_game.support.desk import Desk, in_settings, shown
 
 RELAYED = "127.0.0.1:9"
-
-
-def shown(desk):
-    return " ".join(getattr(item, "text", "") for item in desk.page().items)
-
-
-def in_settings(folder, **typed):
-    desk = Desk(folder)
-    desk.game.show(Menu(desk.game))
-    desk.press("settings")
-    for name, text in typed.items():
-        desk.press(name)
-        desk.game.type(text)
-    return desk
 
 
 @pytest.fixture
