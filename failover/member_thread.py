@@ -106,8 +106,8 @@ class MemberThread(Generic[View]):
 
         With `wait=False`, the call does not block, and the returned future reports the outcome.
         """
+        self._thread.start()
         try:
-            self._thread.start()
             if wait:
                 self._thread.wait_until_open()
         # Close the member on any error, including Ctrl+C. If `start_member` raises, its caller never receives this
@@ -272,13 +272,15 @@ class MemberThread(Generic[View]):
         """Queue a best-effort message for the member's thread to send. Never blocks.
 
         `Member.send_unreliable` explains when a message is dropped. This method adds two more cases: the member is
-        closed, or the queue overflows. The queue keeps the newest 256 messages. These two kinds of drops are not
+        not open, or the queue overflows. The queue keeps the newest 256 messages. These two kinds of drops are not
         counted in the member's status.
 
         Raises:
             UsageError: `body` has an invalid size, or `to` is not a valid recipient.
         """
         check_unreliable(body, to)
+        if self._latest is None:
+            return
         self._to_send.append((body, to))
         self._thread.run_soon(self._send_waiting, idempotent=True)
 
@@ -433,8 +435,11 @@ class MemberThread(Generic[View]):
                 else:
                     self._nursery.start_soon(run_call, self._member)
 
-        if not self._thread.run_soon(begin):
-            future.set_exception(Closed(closed))
+        def post(opened: object) -> None:
+            if not self._thread.run_soon(begin) and future.set_running_or_notify_cancel():
+                future.set_exception(Closed(closed))
+
+        self._thread.opened.add_done_callback(post)
         return future
 
     def _run_sync(self, function: Callable[[Member[View]], _T]) -> CallResult[_T]:

@@ -269,12 +269,15 @@ class Node:
             await parts.requests.act(RemoveMember(parts.context.me))
         except BaseException as error:
             # A peer may notify this member of its removal before the host's reply arrives. The request then raises
-            # `OutcomeUnknown`, although it has succeeded. Any other error is a real failure.
-            if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown)):
+            # `OutcomeUnknown`, although it has succeeded. Any other error is a real failure, except
+            # that `run_member` cancels its program once the member has stopped. The caller's next checkpoint
+            # raises `Cancelled` again.
+            if not (lifecycle.was_removed and isinstance(error, OutcomeUnknown | trio.Cancelled)):
                 self._count_leaving(-1)
                 raise
-        with trio.CancelScope(deadline=deadline):
-            await lifecycle.is_over.wait()
+        if not lifecycle.is_over.is_set():
+            with trio.CancelScope(deadline=deadline):
+                await lifecycle.is_over.wait()
         lifecycle.stop(None)
 
     def _count_leaving(self, by: int) -> None:

@@ -99,10 +99,15 @@ class Session:
                     self.link.send(Call("list", encode(["list"]), Reply(), lambda _: None))
                 yield member
 
+        stopped_by: BaseException | None = None
+
         def on_event(event: failover.Event) -> None:
+            nonlocal stopped_by
             self.link.on_event(event)
-            if isinstance(event, failover.Stopped) and isinstance(event.error, Superseded):
-                nursery.start_soon(self.link.pause_unless_reopened)
+            if isinstance(event, failover.Stopped):
+                stopped_by = event.error
+                if isinstance(stopped_by, Superseded):
+                    nursery.start_soon(self.link.pause_unless_reopened)
 
         reason = "The room was closed."
         try:
@@ -113,7 +118,8 @@ class Session:
             elif self._has_left:
                 reason = "You left the room."
         except Exception as error:
-            if not scope.shield:  # the room never opened
+            is_expected = isinstance(error, failover.FailoverError) or error is stopped_by
+            if not (is_expected and scope.shield):  # without the shield, the room has not opened yet
                 raise
             reason = f"The room was closed by an error: {error}"
         finally:

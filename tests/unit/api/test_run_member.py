@@ -121,3 +121,15 @@ async def test_the_member_is_closed_when_the_program_returns(world, nursery):
     await until(lambda: guest.outcome is None)
     with pytest.raises(failover.Closed):
         guest.members[0].check_open()
+
+
+async def test_leaving_returns_normally_although_it_stops_the_member(world):
+    [ada], has_left = await world.cluster(1), []
+
+    async def main(member):
+        await member.leave()
+        has_left.append(True)
+
+    for _ in range(8):  # the order in which trio runs the tasks after the stop is random
+        await Guest(world, await ada.member.invite()).run(main)
+    assert len(has_left) == 8

@@ -147,8 +147,10 @@ async def test_check_open_raises_once_the_member_is_closed():
 
 def test_opening_and_closing_need_not_block():
     member = failover.MemberThread(Ledger(), {"create": True, "bind": "127.0.0.1"})
-    member.start(wait=False).result(DEADLINE_S)
-    ticket = member.invite().result(DEADLINE_S)
+    early = member.invite()  # a call waits until the member has opened, and an unreliable message is dropped
+    member.start(wait=False)
+    member.send_unreliable(b"early")
+    ticket = early.result(DEADLINE_S)
     member.close(wait=False).result(DEADLINE_S)
     joiner = failover.MemberThread(Ledger(), {"ticket": ticket, "bind": "127.0.0.1"})
     opened = joiner.start(wait=False)
