@@ -439,6 +439,7 @@ class Client:
             case failover.Stopped(error=failover.Superseded()):
                 self.is_rejoining, self._is_giving_up = True, False
                 self.host_changes, self.status = HostChanges(self.me), None
+                self.lasting_ticket = ""  # the other copy of the game may not know it
             case failover.Stopped(error=error):
                 self.failure, self.was_removed = error, error is None
             case failover.MemberJoined(name=name, is_witness=True):
@@ -448,6 +449,7 @@ class Client:
                 if any(each.id == member and each.is_witness for each in self._member.members):
                     self._notify(f"{name} disconnected. A two-player game now pauses if one player crashes.")
             case failover.MemberLeft(member, name=name, was_removed=True) if member != self.me:
+                self.lasting_ticket = ""
                 self._notify(f"{name} was removed from the table. Existing tickets no longer work.")
             case _:
                 pass
@@ -476,10 +478,8 @@ class Client:
                 nursery.start_soon(self._receive_unreliable, member)
                 await member.read_barrier()  # a returning player must not act on an outdated game state
                 self.is_caught_up = True
-                if self.config.has_lasting_ticket and not self.lasting_ticket:
-                    self.lasting_ticket = await member.invite(uses=INVITE_USES)
-                if self.config.has_code:
-                    nursery.start_soon(self._keep_invitation, member)
+                await self._open_lasting_ticket(member)
+                nursery.start_soon(self._keep_invitation, member)
                 self._wake()
                 await self._seat.run(member)
         except* (failover.Closed, failover.OutcomeUnknown):
@@ -511,8 +511,14 @@ class Client:
         """Keep a code open, but only in the lobby, which limits the time in which it can be misused."""
         while True:
             table = table_of(member)
-            member.keep_invitation(table.phase in (Phase.LOBBY, Phase.REVEAL), listed=self._title(table))
+            if self.config.has_code:
+                member.keep_invitation(table.phase in (Phase.LOBBY, Phase.REVEAL), listed=self._title(table))
+            await self._open_lasting_ticket(member)
             await trio.sleep(INVITATION_POLL_S)
+
+    async def _open_lasting_ticket(self, member: failover.Member) -> None:
+        if self.config.has_lasting_ticket and not self.lasting_ticket:
+            self.lasting_ticket = await member.invite(uses=INVITE_USES)
 
     def _title(self, table: Table) -> str:
         """Return the game's title on the LAN, or "" if neither this player nor an earlier host has listed it."""

@@ -78,7 +78,8 @@ def play_headless(config: SessionConfig, output: Callable[[str], None]) -> None:
         nonlocal ticket, code
         if not config.has_lasting_ticket:
             return True
-        if not ticket and (ticket := client.lasting_ticket):
+        if client.lasting_ticket not in ("", ticket):
+            ticket = client.lasting_ticket
             output(f"Ticket: {ticket}")
         if ticket and client.code not in ("", code) and client.status is not None:
             code = client.code

@@ -117,6 +117,8 @@ def test_a_player_joins_late_is_kicked_crashes_rejoins_and_is_removed(front_end,
     ben_says("back in my seat")
     assert not bens_seat().away_ms and len(ada.table.seats) == 3
 
+    revoked = ada.lasting_ticket
     ada.remove(seat.member)
+    until(lambda: ada.lasting_ticket not in ("", revoked), "a new ticket")
     ben.sees(REMOVED)
     ben.has_left_the_game()
