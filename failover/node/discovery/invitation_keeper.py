@@ -6,10 +6,12 @@ import logging
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from hashlib import blake2s
 
 import trio
 
 from failover.errors import FailoverError, PortInUse, Unreachable
+from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.tickets import Ticket
 from failover.node.discovery import short_codes
 from failover.node.discovery.relay_link import RelayLink
@@ -17,22 +19,29 @@ from failover.node.discovery.shared_codes import Invitation, SharedCodes
 from failover.node.discovery.short_codes import CODE_MAX_S, INVITE_GRACE_S, USES_MAX
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
+from failover.state.log_records import OpenInvite
 
 log = logging.getLogger("failover")
 
 POLL_S = 0.25
 
 
+def _kept_id(secret: bytes) -> bytes:
+    """Return the id of an invite that a keeper opens. Only a holder of the secret can tell it from a random id."""
+    return blake2s(secret, digest_size=INVITE_ID_SIZE, person=b"kept").digest()
+
+
 @ki_protected
 class InvitationKeeper:
     """Implements `Member.short_code` and `Member.keep_invitation`.
 
-    A code outlives the member that opened it, and that member may be gone when the application closes the
-    invitation. Every member therefore remembers the invites that it saw while the invitation was open, and closes
-    them itself. A code that the application opens afterward is left alone.
+    An invite outlives its code and the member that opened it, so closing the invitation cannot rely on either. A
+    keeper therefore derives the ids of its invites from their secrets, by which any later host recognizes them in
+    the replicated state. Codes from `short_code` have random ids. Every member remembers those that it saw while
+    the invitation was open, and closes them itself. A code that is opened afterward is left alone.
 
     Args:
-        open_invite: A callback that takes the uses, the lifetime and a secret, and returns a new invite's ticket.
+        open_invite: `Invites.open`.
         close_invite: A callback that closes the invite with the given id.
         is_host: A callback that returns whether this member is the host.
     """
@@ -43,7 +52,7 @@ class InvitationKeeper:
         codes: SharedCodes,
         relay: RelayLink,
         *,
-        open_invite: Callable[[int, float, bytes | None], Awaitable[str]],
+        open_invite: Callable[[int, float, bytes | None, Callable[[bytes], bytes] | None], Awaitable[str]],
         close_invite: Callable[[bytes], Awaitable[object]],
         is_host: Callable[[], bool],
     ) -> None:
@@ -51,6 +60,7 @@ class InvitationKeeper:
         self._open_invite, self._close_invite, self._is_host = open_invite, close_invite, is_host
         self._is_started = self._is_open = self._is_hidden = False
         self._title = ""
+        self._waiting = trio.CancelScope()
         self._kept: set[bytes] = set()
         """The ids of the invites to close when the application closes the invitation."""
         self._fallback: tuple[Invitation, bytes] | None = None
@@ -63,18 +73,18 @@ class InvitationKeeper:
         fallback = self._fallback
         return self._codes.invitation or (fallback[0] if fallback is not None else None)
 
-    async def open_code(self, uses: int, valid_s: float, listed: str, *, may_fall_back: bool = False) -> str:
-        """See `Member.short_code`. With `may_fall_back`, a socket error leaves a ticket without a code."""
+    async def open_code(self, uses: int, valid_s: float, listed: str, *, is_kept: bool = False) -> str:
+        """See `Member.short_code`. If the code `is_kept`, a socket error leaves a ticket without a code."""
         title = short_codes.check(uses, valid_s, listed)
         await short_codes.preload(self._context.surroundings)
         async with self._relay.reserve_slot() as secret:
-            text = await self._open_invite(uses, valid_s + INVITE_GRACE_S, secret)
+            text = await self._open_invite(uses, valid_s + INVITE_GRACE_S, secret, _kept_id if is_kept else None)
             self._context.lifecycle.check_open()
             ticket = Ticket.parse(text)
             try:
                 return self._codes.open(ticket, uses, valid_s, title)
             except (PortInUse, Unreachable) as error:
-                if not may_fall_back:
+                if not is_kept:
                     raise
                 log.warning("cannot open a short code, so players must join with the ticket: %s", error)
                 self._fallback = Invitation("", text, "", str(error)), ticket.invite_id
@@ -85,8 +95,12 @@ class InvitationKeeper:
     def keep(self, is_open: bool, listed: str, is_hidden: bool) -> None:
         """See `Member.keep_invitation`."""
         self._title = short_codes.sanitize_title(listed) if listed else ""
+        if self._is_open and not is_open:
+            self._remember_invites()
+            self._close_codes()
+            self._waiting.cancel()
         self._is_open, self._is_hidden = is_open, is_hidden
-        if is_open and not self._is_started:
+        if not self._is_started:
             self._is_started = True
             self._context.nursery.start_soon(self._run)
 
@@ -95,7 +109,7 @@ class InvitationKeeper:
         while not lifecycle.is_over.is_set():
             with suppress(FailoverError):  # for example, the host has changed; the next round tries again
                 await (self._keep_open() if self._is_open else self._close())
-            with trio.move_on_after(POLL_S):
+            with trio.move_on_after(POLL_S) as self._waiting:
                 # Open the first code as soon as this member becomes the host, because a player is waiting for it.
                 if self._is_open and self.invitation is None:
                     await lifecycle.changed.park()
@@ -111,23 +125,33 @@ class InvitationKeeper:
         if not self._is_host():
             return
         if self.invitation is None:
-            await self.open_code(USES_MAX, CODE_MAX_S, self._title, may_fall_back=True)
+            await self.open_code(USES_MAX, CODE_MAX_S, self._title, is_kept=True)
             self._remember_invites()
         # A code that was opened without a title is a secret, and stays unlisted.
-        if self._title and self._codes.is_listable:
-            self._codes.relist(None if self._is_hidden else self._title)
+        if self._codes.is_listable:
+            self._codes.relist(None if self._is_hidden else self._title or None)
 
     def _remember_invites(self) -> None:
         """Add the invites that have an open code, and forget those that have been closed or used up."""
         self._kept.update(each.invite for each in self._codes.open_invites())
+        self._kept &= {each.invite for each in self._usable_invites()}
+
+    def _usable_invites(self) -> list[OpenInvite]:
         cluster_info = self._context.replica.cluster_info
-        invites = cluster_info.invites.values() if cluster_info is not None else ()
-        self._kept &= {each.invite for each in invites if each.uses > 0}
+        return [each for each in cluster_info.invites.values() if each.uses > 0] if cluster_info else []
+
+    def _close_codes(self) -> None:
+        self._fallback = None
+        for invite in sorted(self._kept):
+            self._codes.close_code_of(invite)
 
     async def _close(self) -> None:
-        self._fallback = None
-        for invite in self._kept:
-            self._codes.close_code_of(invite)
+        # Another member may learn late that the invitation is open again, and would then close the new invite.
+        if self._is_host():
+            self._kept.update(
+                each.invite for each in self._usable_invites() if each.invite == _kept_id(each.secret)
+            )
+        self._close_codes()
         for invite in sorted(self._kept):
             await self._close_invite(invite)
-            self._kept.remove(invite)
+            self._kept.discard(invite)

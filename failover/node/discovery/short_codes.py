@@ -95,6 +95,8 @@ def sanitize_title(listed: str) -> str:
 
     Raises UsageError if the sanitized title is empty or too long.
     """
+    if not isinstance(listed, str):
+        raise UsageError(f"the title of a listed game must be a string, got {listed!r}")
     title = displayed_title(listed)
     size = len(title.encode())
     if not 1 <= size <= TITLE_SIZE_MAX:

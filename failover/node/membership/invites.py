@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from typing import SupportsFloat
 
 import trio
@@ -37,8 +38,17 @@ class Invites:
         self._directory = directory
         self._own_address = own_address
 
-    async def open(self, uses: int, expires_s: float, secret: bytes | None = None) -> str:
-        """Open an invite, with a random secret by default, and return its ticket. See `Member.invite`."""
+    async def open(
+        self,
+        uses: int,
+        expires_s: float,
+        secret: bytes | None = None,
+        id_of: Callable[[bytes], bytes] | None = None,
+    ) -> str:
+        """Open an invite and return its ticket. See `Member.invite`.
+
+        The secret is random by default. So is the invite's id, unless `id_of` derives it from the secret.
+        """
         if not isinstance(uses, int) or not 1 <= uses <= USES_MAX:
             raise UsageError(f"uses must be an integer from 1 to {USES_MAX}, got {uses!r}")
         if expires_s and not (isinstance(expires_s, SupportsFloat) and 0 < expires_s <= LIFETIME_MAX_S):
@@ -46,7 +56,8 @@ class Invites:
         await self._own_address.wait_for_port_mapping()
         entropy = self._context.surroundings.entropy
         lifetime_s = max(1, math.ceil(expires_s)) if expires_s else 0
-        asked = OpenInviteFor(entropy(INVITE_ID_SIZE), secret or entropy(INVITE_SECRET_SIZE), uses, lifetime_s)
+        invite_id, secret = entropy(INVITE_ID_SIZE), secret or entropy(INVITE_SECRET_SIZE)
+        asked = OpenInviteFor(invite_id if id_of is None else id_of(secret), secret, uses, lifetime_s)
         invite = await self._ask(asked)
         with trio.move_on_after(self._context.settings.request_timeout_s) as in_time:
             # Catch up with the log before building the ticket. The ticket lists other members as contacts, and

@@ -27,6 +27,8 @@ async def test_one_code_survives_a_host_crash_and_the_new_host_updates_its_listi
     await crash(world, host)
     assert await keep(others, listed="2 of 4") == code and await listed(lan) == [("2 of 4", code)]
     assert await keep(others, listed="4 of 4", is_hidden=True) == code and await listed(lan) == []
+    await keep(others, listed="2 of 4")
+    assert await keep(others) == code and await listed(lan) == []
     await world.open(ticket=code)
 
 
@@ -61,6 +63,26 @@ async def test_closing_ends_the_code_and_its_ticket_but_no_other_invite(world, h
     assert await keep(players) not in (first, late, None)
 
 
+async def test_closing_also_ends_a_ticket_from_before_a_restart(world):
+    storage = failover.MemoryStorage()
+    host = await world.open(storage=storage, create=True)
+    assert await keep([host])
+    await host.close()
+    host = await world.open(storage=storage, at=host.address)
+    await host.member.read_barrier()
+    assert len(host.member.invites()) == 1
+    assert await keep([host], False) is None and not host.member.invites()
+
+
+async def test_closing_ends_a_code_that_was_opened_a_moment_ago(world):
+    [host] = players = await world.cluster(1)
+    await keep(players)
+    await host.member.short_code()
+    host.member.keep_invitation(False)
+    assert host.member.invitation is None
+    await until(lambda: not host.member.invites())
+
+
 async def test_a_ticket_stands_in_for_a_code_that_cannot_be_opened(world, monkeypatch):
     def refuse(*_):
         raise failover.PortInUse("the port is taken")
@@ -77,7 +99,8 @@ async def test_a_ticket_stands_in_for_a_code_that_cannot_be_opened(world, monkey
     assert await keep(players, False) is None and not host.member.invites()
 
 
-async def test_an_invalid_title_is_refused_at_once(world):
+@pytest.mark.parametrize(("title", "message"), [("x" * 97, "96 bytes"), (7, "must be a string, got 7")])
+async def test_an_invalid_title_is_refused_at_once(world, title, message):
     [host] = await world.cluster(1)
-    with pytest.raises(failover.UsageError, match="96 bytes"):
-        host.member.keep_invitation(listed="x" * 97)
+    with pytest.raises(failover.UsageError, match=message):
+        host.member.keep_invitation(listed=title)
