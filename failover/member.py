@@ -502,6 +502,9 @@ class Member(Generic[View]):
         invites and rotates the secrets. A member that is unreachable when it is removed is notified only if it
         reconnects within ten minutes.
 
+        Every other member in `members` can be removed, including one that `continue_alone` left behind. Such a
+        member is not notified. It stays in its own generation, and can no longer rejoin this one.
+
         Raises:
             Refused: `member` is not in the cluster, or is the only voter.
             OutcomeUnknown: No host responded in time. The removal may still take effect.

@@ -161,6 +161,8 @@ def remove(file: Path, at: str | None, machine: str) -> None:
     if status["host"] is None:
         raise click.ClickException(f"cannot remove {machine}: {_NO_HOST}")
     found = [each["member"] for each in status["members"] if machine in (each["name"], each["member"])]
+    if machine in (*status["left_behind"], *status.get("inactive", ())):
+        found = [machine]
     if len(found) != 1:
         raise click.ClickException(
             f"{len(found)} members have the name or ID {machine}; pass a member ID from `failover status --json`"

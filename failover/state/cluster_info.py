@@ -83,7 +83,7 @@ class ClusterInfo:
     former: Mapping[MemberId, MemberInfo] = field(default_factory=dict)
     """The members that were excluded when another member called `continue_alone`.
 
-    They are allowed to rejoin without an invite.
+    They are allowed to rejoin without an invite, until they are removed.
     """
     version: int = 1
     """The version of the game rules that is in effect."""
@@ -120,8 +120,8 @@ class ClusterInfo:
         return invite is not None and invite.is_open(unix_now)
 
     def name_of(self, member: MemberId) -> str:
-        """Return a member's display name, or "" if it is not a member."""
-        info = self.members.get(member)
+        """Return a member's display name, or "" if it is neither a member nor in `former`."""
+        info = self.members.get(member) or self.former.get(member)
         return info.name if info is not None else ""
 
     def after(self, action: SystemAction) -> tuple[ClusterInfo, bytes]:
@@ -188,6 +188,7 @@ class ClusterInfo:
         return replace(
             self,
             members=_without(self.members, action.member),
+            former=_without(self.former, action.member),
             departed=(*self.departed, action.member)[-DEPARTED_MAX:],
             invites={} if action.is_removal else self.invites,
             are_new_secrets_due=True,

@@ -123,7 +123,8 @@ def read_untrusted(values: list[Any]) -> Tables:
         cluster.departed,
         cluster.are_new_secrets_due,
         cluster.ancestors,
-        _infos(cluster.former),
+        # Older libraries keep a removed member in `former`, and rely on `departed` to refuse it.
+        _infos(row for row in cluster.former if row.member not in cluster.departed),
         cluster.version,
         cluster.level,
     )

@@ -109,7 +109,7 @@ def _coordinator(app: AppState) -> ServiceControl:
 
 async def remove(app: AppState, _: Request, path: str) -> Response:
     """Handle `POST /members/{id}/remove`: remove a member from the cluster permanently."""
-    member = _find_member(app, path)
+    member = _find_member(app, path, or_absent=True)
     if app.coordinator is not None:
         with trio.move_on_after(STOP_WAIT_S) as waiting:
             await app.coordinator.prepare_removal(member)
@@ -165,14 +165,18 @@ def to_json_value(value: Any) -> Any:
     return {field.name: to_json_value(getattr(value, field.name)) for field in dataclasses.fields(value)}
 
 
-def _find_member(app: AppState, text: str) -> failover.MemberId:
-    """Look up a member by its name, its hex ID, or an ID prefix of at least 8 digits. The match must be unique."""
-    members = app.member.status().members
-    found = [
-        each.member
-        for each in members
-        if each.name == text or (len(text) >= 8 and each.member.hex().startswith(text))
-    ]
+def _find_member(app: AppState, text: str, *, or_absent: bool = False) -> failover.MemberId:
+    """Look up a member by its name, its hex ID, or an ID prefix of at least 8 digits. The match must be unique.
+
+    With `or_absent`, the members that are inactive or were left behind are searched if no other member matches.
+    """
+
+    def matches(member: failover.MemberId, name: str) -> bool:
+        return name == text or (len(text) >= 8 and member.hex().startswith(text))
+
+    found = [each.member for each in app.member.status().members if matches(each.member, each.name)]
+    if or_absent and not found:
+        found = [each.id for each in app.member.members if matches(each.id, each.name)]
     if len(found) != 1:
         problem = "no member has" if not found else "several members have"
         raise HttpError(404, f"{problem} this name or ID; see /status for the list of members")

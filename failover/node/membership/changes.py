@@ -404,8 +404,9 @@ class MembershipChanges:
         return ""
 
     def _remove(self, caller: Caller, member: MemberId) -> bool:
-        membership = self._membership
-        if member not in membership.members and member not in self._context.inactive_members():
+        membership, cluster_info = self._membership, self._replica.cluster_info
+        assert cluster_info is not None
+        if member not in {*membership.members, *cluster_info.members, *cluster_info.former}:
             # The member is no longer in the cluster. Refuse the request, unless the member was asking for its own
             # removal. In that case, a separate message notifies the member that it has been removed.
             if member != caller.member:

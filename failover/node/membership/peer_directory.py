@@ -139,7 +139,8 @@ class PeerDirectory:
             **(self._stored_records.former if is_behind else {}),
             **(cluster_info.former if cluster_info else {}),
         }
-        former = {m: self._candidate_addresses(info) for m, info in infos.items() if m != self._id}
+        excluded = {self._id, *(self._stored_records.departed if is_behind else ())}
+        former = {m: self._candidate_addresses(info) for m, info in infos.items() if m not in excluded}
         self.former = sorted(former)
         self._engine.departed = frozenset(departed)
         self._loop.with_peers(lambda peers, _: peers.set_members(members, departed, former))

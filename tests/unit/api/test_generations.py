@@ -592,3 +592,31 @@ async def test_calling_continue_alone_twice_starts_only_one_generation() -> None
         await until(lambda: other.member.is_host)
         assert len(other.events(GenerationBegan)) == 1
         await other.close()
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_a_member_that_was_left_behind_can_be_removed_and_then_needs_a_new_ticket(restarts: bool) -> None:
+    async with trio.open_nursery() as nursery:
+        world, storages = World(nursery, Air()), (MemoryStorage(), MemoryStorage())
+        gone, other = await pair(world, *storages)
+        await crash(gone)
+        await lost(other)
+        await other.member.continue_alone()
+        await other.member.remove(gone.member.id)
+        assert other.events(failover.MemberLeft) == [failover.MemberLeft(gone.member.id, "A", was_removed=True)]
+        if restarts:
+            await other.close()
+            other = await world.open(storage=storages[1], at=other.address, name="B")
+            await until(lambda: other.member.is_host)
+        assert [each.name for each in other.member.members] == ["B"]
+        assert other.member.status().left_behind == ()
+        with pytest.raises(failover.Refused, match="not in the cluster"):
+            await other.member.remove(gone.member.id)
+        back = await world.open(storage=storages[0], at=gone.address)
+        await trio.sleep(10)
+        assert not back.events(Stopped, GenerationMet) and not other.events(GenerationMet)
+        await back.close()
+        new = await world.open(ticket=await other.member.invite(), name="A")
+        assert [each.id for each in new.member.members] == [other.member.id, new.member.id]
+        for player in (new, other):
+            await player.close()

@@ -10,7 +10,7 @@ import failover
 from failover.http.member_api.auth import Access, Auth
 from failover.http.messages import HttpError, Request
 from tests.unit.support.http_client import TOKEN, WITH_TOKEN, opened, services
-from tests.unit.support.world import in_virtual_time, until
+from tests.unit.support.world import crash, in_virtual_time, until
 
 
 def status(access=Access.USERS, bind="127.0.0.1", token=TOKEN, **headers):
@@ -92,3 +92,14 @@ async def test_the_token_authorizes_hand_over_stop_and_remove(world):
         removed = await at_ben.connect().ask("POST", f"/members/{ann.member.id.hex()[:8]}/remove", **WITH_TOKEN)
         assert removed.status == 200
         await until(lambda: len(ben.member.status().members) == 1)
+
+
+@pytest.mark.trio(run=in_virtual_time)
+async def test_a_member_that_was_left_behind_can_be_removed_by_name(world):
+    ann, ben = await services(world, 2)
+    await crash(world, ann)
+    await until(lambda: ben.events(failover.QuorumLost))
+    await ben.member.continue_alone()
+    async with opened(ben) as at_ben:
+        assert (await at_ben.connect().ask("POST", "/members/ann/remove", **WITH_TOKEN)).status == 200
+    assert ben.member.status().left_behind == ()

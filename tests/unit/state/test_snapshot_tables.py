@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from failover.errors import MalformedBytes
-from failover.ids import LogIndex
+from failover.ids import LogIndex, MemberId
+from failover.state.log_records import MemberInfo
 from failover.state.replica import Replica
 from failover.state.snapshot_format import framed, unframed_untrusted
 from tests.unit.support.tally import Tally, new_replica
@@ -56,3 +58,13 @@ def test_snapshot_tables_round_trip() -> None:
     other = Replica(Tally())
     other.restore(LogIndex(1), replica.snapshot())
     assert other.cluster_info == replica.cluster_info and tables_of(other) == tables_of(replica)
+
+
+def test_a_removed_member_that_an_older_library_still_lists_as_left_behind_is_dropped() -> None:
+    replica, _ = new_replica()
+    removed, absent = MemberId(b"r" * 32), MemberId(b"a" * 32)
+    former = {member: MemberInfo(member, "", ()) for member in (removed, absent)}
+    replica.cluster_info = replace(replica.cluster_info, former=former, departed=(removed,))
+    other = Replica(Tally())
+    other.restore(LogIndex(1), replica.snapshot())
+    assert list(other.cluster_info.former) == [absent]
