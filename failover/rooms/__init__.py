@@ -17,7 +17,10 @@
 docs/build-a-game.md is a tutorial. The package is built on the library's public API, in this order:
 
     game.py         Game, move, timer and the other names that the rules use
+    shapes.py       parses type annotations
     bulk.py         fast paths for conversion.py
+    sharing.py      finds objects that appear twice in a value
+    adapting.py     reads data that was stored under an earlier annotation
     conversion.py   checks values against their annotations, and converts them to plain data
     schema.py       finds a game's state type, moves and timers
     state.py        the replicated state of a room, and the seating rules

@@ -7,33 +7,32 @@ gives the same result or names the field that is wrong.
 
 from __future__ import annotations
 
-import dataclasses
-import typing
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from itertools import repeat
+from itertools import chain, repeat
 from operator import attrgetter, itemgetter
 from typing import Any
 
-ATOMS = (type(None), bool, int, float, bytes)
-"""The types whose values need no check beyond their type. Strings must also be valid Unicode."""
+from failover.rooms.shapes import Shape
 
 Bulk = Callable[[Sequence[Any]], list[Any] | None]
 
 
-def bulk_converter(annotation: Any, *, is_loading: bool, is_trusted: bool) -> Bulk:
+def bulk_converter(shape: Shape, *, is_loading: bool, is_trusted: bool) -> Bulk:
     """Return the fast path for values of one type. Values that are trusted are copied without being checked."""
-    if annotation in (*ATOMS, str):
-        return list if is_trusted else lambda values: list(values) if _all_are(annotation, values) else None
-    if not (isinstance(annotation, type) and dataclasses.is_dataclass(annotation)):
+    cls = shape.cls
+    if shape.kind == "atom":
+        return list if is_trusted else lambda values: list(values) if _all_are(cls, values) else None
+    if not all(each.kind == "atom" for each in shape.items):
         return lambda values: None
-    hints = typing.get_type_hints(annotation)
-    fields = {each.name: hints[each.name] for each in dataclasses.fields(annotation)}
-    if has_slots(annotation) or not all(kind in (*ATOMS, str) for kind in fields.values()):
+    if cls is list:
+        return lambda rows: list(map(list, rows)) if is_trusted or _are_rows(shape.items[0].cls, rows) else None
+    if shape.kind != "dataclass" or has_slots(cls):
         return lambda values: None
+    fields = {name: each.cls for name, each in shape.fields.items()}
 
     def dump(values: Sequence[Any]) -> list[Any] | None:
-        if not _all_are(annotation, values):
+        if not _all_are(cls, values):
             return None
         records: list[Any] = list(map(dict.copy, map(attrgetter("__dict__"), values)))
         if not set(map(tuple, records)) <= {tuple(fields)}:
@@ -42,7 +41,7 @@ def bulk_converter(annotation: Any, *, is_loading: bool, is_trusted: bool) -> Bu
         return records if is_valid else None
 
     def copy(records: Sequence[Any]) -> list[Any]:
-        values = list(map(object.__new__, repeat(annotation, len(records))))
+        values = list(map(object.__new__, repeat(cls, len(records))))
         deque(map(object.__setattr__, values, repeat("__dict__"), map(dict.copy, records)), maxlen=0)
         return values
 
@@ -52,6 +51,10 @@ def bulk_converter(annotation: Any, *, is_loading: bool, is_trusted: bool) -> Bu
 def has_slots(kind: type) -> bool:
     """Return whether instances of the class keep any attributes outside their `__dict__`."""
     return any(vars(base).get("__slots__") for base in kind.__mro__)
+
+
+def _are_rows(kind: type, rows: Sequence[Any]) -> bool:
+    return _all_are(list, rows) and _all_are(kind, list(chain.from_iterable(rows)))
 
 
 def _all_are(kind: type, values: Iterable[Any]) -> bool:

@@ -12,24 +12,36 @@ from __future__ import annotations
 import dataclasses
 import enum
 import sys
-import types
-import typing
-from collections import Counter, abc, defaultdict, deque
+from collections import abc, deque
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from functools import reduce
 from itertools import islice
-from typing import Any, NewType
+from operator import or_
+from typing import Any
 
 import cbor2
 
-from failover import MalformedBytes, UsageError
+from failover import MalformedBytes
 from failover.machines.coding import REFUSED_TAGS
-from failover.rooms.bulk import ATOMS, bulk_converter, has_slots
+from failover.rooms.adapting import Adapter
+from failover.rooms.bulk import bulk_converter, has_slots
+from failover.rooms.shapes import (
+    ANY,
+    ATOMS,
+    DEPTH_MAX,
+    Mismatch,
+    Plain,
+    Shape,
+    check_depth,
+    hashed,
+    parse,
+    type_hints,
+    wrong,
+)
+from failover.rooms.sharing import report_shared
 
-DEPTH_MAX = 32
-"""How deeply dataclasses and unannotated containers may be nested. The limit also stops reference cycles."""
-
-Plain = NewType("Plain", object)
-"""A value that has already been converted to plain data. It is never modified, so any thread may read it."""
+__all__ = ["Converter", "Mismatch", "Plain", "decode_untrusted", "encode", "thaw", "type_hints"]
 
 Convert = Callable[[Any, int], Any]
 """Converts a value, given its nesting depth."""
@@ -41,36 +53,38 @@ _ATOMS = frozenset(ATOMS)
 _INDEXES = range(sys.maxsize)
 
 
-class Mismatch(UsageError):
-    """A value does not match its annotation, or an annotation is not supported. The message names the field."""
-
-    def __init__(self, problem: str, path: str = "") -> None:
-        super().__init__(f"{path} {problem}")
-        self.problem, self.path = problem, path
-
-    def inside(self, parent: str) -> Mismatch:
-        """Return the same error, with `parent` prepended to the path of the field."""
-        return Mismatch(self.problem, parent + self.path)
-
-
 class Converter:
-    """Converts values of one annotated type. Error messages refer to the value as `name`."""
+    """Converts values of one annotated type. Error messages refer to the value as `name`. Thread-safe.
 
-    def __init__(self, annotation: Any, name: str) -> None:
+    With `is_legacy`, a TypedDict counts as `Any`, as it did when rooms still logged moves.
+    """
+
+    def __init__(self, annotation: Any, name: str, is_legacy: bool = False) -> None:
         self._name = name
         try:
-            self._dump = _Compiler(is_loading=False).compile(annotation)
-            self._load = _Compiler(is_loading=True).compile(annotation)
-            self._copy = _Compiler(is_loading=True, is_trusted=True).compile(annotation)
+            self._root = parse(annotation, is_legacy=is_legacy)
         except Mismatch as error:
             raise error.inside(name) from None
+        self.shape = self._root.digest()
+        """A hash of the annotation's structure. Converters with equal shapes can `copy` each other's dumps."""
+        self._dumper = _Compiler()
+        self._loader = _Compiler(self._dumper)
+        self._dump, self._load = self._dumper.compile(self._root), self._loader.compile(self._root)
+        self._copy = _Compiler(self._dumper, is_trusted=True).compile(self._root)
 
-    def dump(self, value: Any) -> Plain:
-        """Return `value` as plain data. Raises Mismatch if it does not match the annotation."""
+    def dump(self, value: Any, on_shared: Callable[[str, str], None] | None = None) -> Plain:
+        """Return `value` as plain data. Raises Mismatch if it does not match the annotation.
+
+        `on_shared` receives two paths of each mutable object that appears more than once. Paths that differ from
+        an earlier pair only in their indexes are not reported.
+        """
         try:
-            return Plain(self._dump(value, 0))
+            plain = Plain(self._dump(value, 0))
         except Mismatch as error:
             raise error.inside(self._name) from None
+        if on_shared is not None:
+            report_shared(self._root, value, self._name, on_shared)
+        return plain
 
     def load(self, data: object) -> Any:
         """Build a new value from plain data. Raises Mismatch if the data does not match the annotation."""
@@ -82,6 +96,35 @@ class Converter:
     def copy(self, data: Plain) -> Any:
         """Build a new value from the result of `dump`. This is faster than `load`, because it skips checks."""
         return self._copy(data, 0)
+
+    def adapt(self, data: object, on_drop: Callable[[str], None] = lambda path: None) -> Any:
+        """Build a new value from thawed data of an earlier annotation, from real values, or from a mixture.
+
+        A missing field gets its default. An unknown field is dropped, and `on_drop` receives its path, once for
+        each class and field. Raises Mismatch for any other difference.
+        """
+        adapter = Adapter(self._dumper.compile, self._loader.compile)
+        value = self.copy(self.dump(adapter.adapt(self._root, data, self._name, 0)))
+        for path in adapter.dropped.values():
+            on_drop(path)
+        return value
+
+
+def thaw(data: Plain) -> Any:
+    """Return a deep copy of stored data that consists only of dicts, lists, tuples, sets and atoms.
+
+    A dataclass is a dict, an enum member is its name, and combined flags are `"A|B"`. A union other than
+    `X | None` is `[index, value]`. Annotated tuples and sets are lists, except in the key of a dict.
+    """
+    return _thaw(data, list)
+
+
+def _thaw(data: Any, sequence: type) -> Any:
+    if isinstance(data, cbor2.CBORTag):
+        return (tuple if data.tag == _TUPLE_TAG else set)(_thaw(each, sequence) for each in data.value)
+    if isinstance(data, abc.Mapping):
+        return {_thaw(key, tuple): _thaw(each, list) for key, each in data.items()}
+    return sequence(_thaw(each, sequence) for each in data) if type(data) in (list, tuple) else data
 
 
 def encode(data: object) -> bytes:
@@ -98,56 +141,52 @@ def decode_untrusted(data: bytes) -> Any:
 
 
 class _Compiler:
-    """Builds the conversion function for an annotation, in one direction: to plain data, or from it."""
+    """Builds the conversion function for a shape, in one direction: to plain data, or from it.
 
-    def __init__(self, *, is_loading: bool, is_trusted: bool = False) -> None:
-        self._is_loading, self._is_trusted = is_loading, is_trusted
-        self._dataclasses: dict[type, Convert] = {}
-        self._convert_unannotated_dict = self._dict(Any, Any)
+    A compiler that loads is given the one that dumps, which it uses to check the fields of a TypedDict.
+    """
 
-    def compile(self, annotation: Any) -> Convert:  # noqa: PLR0912  # one branch for each kind of type
-        origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
-        if annotation is Plain:
-            return lambda value, depth: value
-        if isinstance(annotation, NewType):
-            return self.compile(annotation.__supertype__)
-        if type(annotation).__name__ == "TypeAliasType":  # the `type` statement of Python 3.12
-            return self.compile(annotation.__value__)
-        if annotation in (Any, object) or typing.is_typeddict(annotation):
-            return self._convert_unannotated
-        if annotation is str:
-            return _convert_str
-        if annotation is None or annotation in ATOMS:
-            return _atom(annotation or type(None))
-        if origin is typing.Literal:
-            return self._choice(arguments)
-        if origin in (typing.Union, types.UnionType):
-            return self._union(arguments)
-        if origin in (list, abc.Sequence):
-            return self._list(arguments[0] if arguments else Any)
-        if origin is tuple:
-            return self._tuple(arguments or (Any, ...))
-        if origin in (set, frozenset):
-            return self._set(origin, arguments[0] if arguments else Any)
-        if origin in (dict, abc.Mapping):
-            return self._dict(*(arguments or (Any, Any)))
-        if origin is Counter:
-            return self._wrapped(Counter, self._dict(arguments[0] if arguments else Any, int), dict)
-        if origin is defaultdict and arguments:
-            factory = typing.get_origin(arguments[1]) or arguments[1]
-            return self._wrapped(defaultdict, self._dict(*arguments), dict, factory)
-        if origin is deque:
-            return self._wrapped(deque, self._list(arguments[0] if arguments else Any), list)
-        if isinstance(annotation, type) and issubclass(annotation, tuple) and hasattr(annotation, "_fields"):
-            return self._named_tuple(annotation)
-        if isinstance(annotation, type) and issubclass(annotation, enum.Enum):
-            return self._choice(tuple(annotation))
-        if isinstance(annotation, type) and dataclasses.is_dataclass(annotation):
-            return self._dataclasses.get(annotation) or self._dataclass(annotation)
-        raise Mismatch(
-            f"has the type {getattr(annotation, '__name__', annotation)}, which cannot be stored; use a "
-            "dataclass, an enum, a built-in container, str, bytes, int, float, bool or None"
-        )
+    def __init__(self, dumper: _Compiler | None = None, *, is_trusted: bool = False) -> None:
+        self._dumper, self._is_loading, self._is_trusted = dumper or self, dumper is not None, is_trusted
+        self._compiled: dict[Shape, Convert] = {}
+        self._convert_unannotated_dict = self._dict(ANY, ANY)
+
+    def compile(self, shape: Shape) -> Convert:
+        if shape not in self._compiled:
+            self._compiled[shape] = self._compile(shape)
+        return self._compiled[shape]
+
+    def _compile(self, shape: Shape) -> Convert:  # noqa: PLR0912  # one branch for each kind of shape
+        match shape.kind:
+            case "plain":
+                return lambda value, depth: value
+            case "atom":
+                return _convert_str if shape.cls is str else _atom(shape.cls)
+            case "choice":
+                return self._choice(shape.details)
+            case "flag":
+                return self._flag(shape.cls)
+            case "optional":
+                convert = self.compile(shape.items[0])
+                return lambda value, depth: None if value is None else convert(value, depth)
+            case "union":
+                return self._union(shape)
+            case "list" if shape.cls is tuple:
+                convert = self._list(shape.items[0])
+                return lambda value, depth: tuple(convert(value, depth))
+            case "list":
+                return self._wrapped(shape.cls, self._list(shape.items[0]), list)
+            case "tuple":
+                return self._tuple(shape) if shape.cls is tuple else self._named_tuple(shape)
+            case "set":
+                return self._set(shape.cls, shape.items[0])
+            case "dict":
+                return self._wrapped(shape.cls, self._dict(*shape.items), dict, *shape.details)
+            case "dataclass":
+                return self._dataclass(shape)
+            case "typeddict":
+                return self._typeddict(shape)
+        return self._convert_unannotated
 
     def _choice(self, choices: tuple[Any, ...]) -> Convert:
         """Compile a `Literal` or an enum. An enum member is stored by name."""
@@ -160,17 +199,36 @@ class _Compiler:
             for given, converted in pairs:
                 if type(value) is type(given) and value == given:
                     return converted
-            raise _wrong(wanted, value)
+            raise wrong(wanted, value)
 
         return convert
 
-    def _union(self, alternatives: tuple[Any, ...]) -> Convert:
-        """Compile a union. Except in `X | None`, the stored value is tagged with the index of its alternative."""
-        converts = [self.compile(each) for each in alternatives]
-        if len(alternatives) == 2 and type(None) in alternatives:
-            other = converts[1 - alternatives.index(type(None))]
-            return lambda value, depth: None if value is None else other(value, depth)
-        wanted = " or ".join(getattr(each, "__name__", str(each)) for each in alternatives)
+    def _flag(self, kind: Any) -> Convert:
+        """Compile a `Flag`. It is stored as the names of its bits, such as `"A|B"`, then any unnamed bits."""
+        bits = {each.name: each.value for each in kind}
+        values, named = {"": 0} | {name: each.value for name, each in kind.__members__.items()}, sum(bits.values())
+
+        def dump(value: Any, depth: int) -> str:
+            if type(value) is not kind:
+                raise wrong(f"a {kind.__name__}", value)
+            names, unnamed = [name for name, bit in bits.items() if value.value & bit], value.value & ~named
+            return "|".join([*names, str(unnamed)] if unnamed else names)
+
+        def load(data: Any, depth: int) -> Any:
+            if type(data) is str:
+                with suppress(ValueError):
+                    parts = [data] if data in values else data.split("|")
+                    number = reduce(or_, (values[each] if each in values else int(each) for each in parts))
+                    if kind(number).value == number:  # some flags drop unknown bits instead of raising
+                        return kind(number)
+            raise wrong(f"a combination of {', '.join(map(repr, bits))}", data)
+
+        return load if self._is_loading else dump
+
+    def _union(self, shape: Shape) -> Convert:
+        """Compile a union other than `X | None`. The stored value is tagged with the index of its alternative."""
+        alternatives, wanted = shape.details, shape.label
+        converts = [self.compile(each) for each in shape.items]
 
         def dump(value: Any, depth: int) -> Any:
             if type(value) in alternatives:
@@ -181,20 +239,20 @@ class _Compiler:
                     return index, convert(value, depth)
                 except Mismatch:
                     continue
-            raise _wrong(wanted, value)
+            raise wrong(wanted, value)
 
         def load(data: Any, depth: int) -> Any:
             match data:
                 case [int(index), value] if 0 <= index < len(converts):
                     return converts[index](value, depth)
-            raise _wrong(wanted, data)
+            raise wrong(wanted, data)
 
         return load if self._is_loading else dump
 
-    def _many(self, annotation: Any) -> Callable[[Sequence[Any], int, Iterable[Any]], list[Any]]:
+    def _many(self, shape: Shape) -> Callable[[Sequence[Any], int, Iterable[Any]], list[Any]]:
         """Compile a function that converts a sequence of values, given their depth and their indexes or keys."""
-        convert_item = self.compile(annotation)
-        bulk = bulk_converter(annotation, is_loading=self._is_loading, is_trusted=self._is_trusted)
+        convert_item = self.compile(shape)
+        bulk = bulk_converter(shape, is_loading=self._is_loading, is_trusted=self._is_trusted)
 
         def convert(values: Sequence[Any], depth: int, keys: Iterable[Any]) -> list[Any]:
             converted = bulk(values) if depth < DEPTH_MAX else None
@@ -202,43 +260,41 @@ class _Compiler:
 
         return convert
 
-    def _list(self, annotation: Any) -> Convert:
-        convert_items = self._many(annotation)
+    def _list(self, shape: Shape) -> Convert:
+        convert_items = self._many(shape)
 
         def convert(value: Any, depth: int) -> list[Any]:
             if type(value) is not list and type(value) is not tuple:
-                raise _wrong("a list", value)
+                raise wrong("a list", value)
             return convert_items(value, depth, _INDEXES)
 
         return convert
 
-    def _tuple(self, annotations: tuple[Any, ...]) -> Convert:
-        if annotations[-1] is ...:
-            convert_list = self._list(annotations[0])
-            return lambda value, depth: tuple(convert_list(value, depth))
-        converts = [self.compile(each) for each in annotations]
+    def _tuple(self, shape: Shape) -> Convert:
+        converts = [self.compile(each) for each in shape.items]
 
         def convert(value: Any, depth: int) -> tuple[Any, ...]:
             if type(value) not in (list, tuple) or len(value) != len(converts):
-                raise _wrong(f"a tuple of {len(converts)} items", value)
+                raise wrong(f"a tuple of {len(converts)} items", value)
             pairs = zip(converts, value, strict=True)
             return tuple(_convert_items(lambda pair, depth: pair[0](pair[1], depth), pairs, depth))
 
         return convert
 
-    def _named_tuple(self, kind: Any) -> Convert:
-        hints = type_hints(kind)
-        convert = self._tuple(tuple(hints.get(name, Any) for name in kind._fields))
+    def _named_tuple(self, shape: Shape) -> Convert:
+        kind, convert = shape.cls, self._tuple(shape)
         if self._is_loading:
             return lambda data, depth: kind(*convert(data, depth))
         return lambda value, depth: convert(tuple(value) if type(value) is kind else value, depth)
 
     def _wrapped(self, kind: Any, convert: Convert, plain_kind: type, *arguments: object) -> Convert:
         """Compile a container from `collections`, which is stored as a dict or list."""
+        if kind is plain_kind:
+            return convert
 
         def dump(value: Any, depth: int) -> Any:
             if type(value) is not kind:
-                raise _wrong(f"a {kind.__name__}", value)
+                raise wrong(f"a {kind.__name__}", value)
             if getattr(value, "maxlen", None) is not None:
                 raise Mismatch("is a deque with a maxlen, which cannot be stored")
             if arguments and value.default_factory is not arguments[0]:
@@ -247,37 +303,35 @@ class _Compiler:
 
         return (lambda data, depth: kind(*arguments, convert(data, depth))) if self._is_loading else dump
 
-    def _set(self, kind: type, annotation: Any) -> Convert:
-        convert_list = self._list(annotation)
+    def _set(self, kind: type, shape: Shape) -> Convert:
+        convert_list = self._list(shape)
 
         def dump(value: Any, depth: int) -> tuple[Any, ...]:
             if type(value) not in (set, frozenset):
-                raise _wrong("a set", value)
+                raise wrong("a set", value)
             return tuple(sorted(convert_list(list(value), depth), key=encode))  # set order varies by process
 
-        return (lambda data, depth: _hashed(kind, convert_list(data, depth))) if self._is_loading else dump
+        return (lambda data, depth: hashed(kind, convert_list(data, depth))) if self._is_loading else dump
 
-    def _dict(self, key_annotation: Any, annotation: Any) -> Convert:
-        if dataclasses.is_dataclass(key_annotation):
-            raise Mismatch("has a dataclass as its key type, which cannot be stored; use a tuple")
-        convert_keys, convert_items = self._many(key_annotation), self._many(annotation)
+    def _dict(self, key_shape: Shape, shape: Shape) -> Convert:
+        convert_keys, convert_items = self._many(key_shape), self._many(shape)
 
         def convert(value: Any, depth: int) -> dict[Any, Any]:
             if type(value) is not dict and not (self._is_loading and isinstance(value, abc.Mapping)):
-                raise _wrong("a dict", value)
+                raise wrong("a dict", value)
             try:
                 keys = convert_keys(list(value), depth, _INDEXES)
             except Mismatch as error:
                 raise Mismatch(f"has a key that {error.problem}") from None
             items = zip(keys, convert_items(list(value.values()), depth, value), strict=True)
-            result: dict[Any, Any] = _hashed(dict, items)
+            result: dict[Any, Any] = hashed(dict, items)
             return result
 
         return convert
 
-    def _dataclass(self, kind: type[Any]) -> Convert:
+    def _dataclass(self, shape: Shape) -> Convert:
         """Compile a dataclass. Like `copy.deepcopy`, loading calls neither `__init__` nor `__post_init__`."""
-        names = [each.name for each in dataclasses.fields(kind)]
+        kind, names = shape.cls, shape.names
         name_set, is_slotted = set(names), has_slots(kind)
         fields: list[tuple[str, type | None, Convert]] = []
 
@@ -287,7 +341,7 @@ class _Compiler:
                 raise Mismatch(
                     "is missing" if odd in name_set else f"is not a field of {kind.__name__}", f".{odd}"
                 )
-            _check_depth(depth)
+            check_depth(depth)
             converted = {}
             for name, unchanged, convert in fields:
                 value = values[name]
@@ -299,15 +353,16 @@ class _Compiler:
 
         def dump(value: Any, depth: int) -> dict[str, Any]:
             if type(value) is not kind:
-                raise _wrong(f"a {kind.__name__}", value)
+                raise wrong(f"a {kind.__name__}", value)
             values = getattr(value, "__dict__", {})
             if values.keys() != name_set:  # slots and the defaults of `init=False` fields are not in `__dict__`
                 values = {name: getattr(value, name) for name in names if hasattr(value, name)} | values
+                values.pop("__orig_class__", None)  # set by calling a generic class as `Pile[int](...)`
             return convert_fields(values, depth)
 
         def load(data: Any, depth: int) -> Any:
             if type(data) is not dict and not isinstance(data, abc.Mapping):
-                raise _wrong(f"a {kind.__name__}", data)
+                raise wrong(f"a {kind.__name__}", data)
             value = object.__new__(kind)
             if is_slotted:
                 for name, item in convert_fields(data, depth).items():
@@ -317,14 +372,53 @@ class _Compiler:
             return value
 
         # Register the function before compiling the fields, because a dataclass may contain itself.
-        self._dataclasses[kind] = load if self._is_loading else dump
-        hints = type_hints(kind)
-        for name in names:
-            try:
-                fields.append((name, hints[name] if hints[name] in ATOMS else None, self.compile(hints[name])))
-            except Mismatch as error:
-                raise error.inside(f".{name}") from None
-        return self._dataclasses[kind]
+        self._compiled[shape] = load if self._is_loading else dump
+        for name, each in shape.fields.items():
+            fields.append((name, each.cls if each.cls in ATOMS else None, self.compile(each)))
+        return self._compiled[shape]
+
+    def _typeddict(self, shape: Shape) -> Convert:
+        fields: dict[str, Convert] = {}
+        required = set(shape.details)
+
+        def convert(value: Any, depth: int) -> dict[str, Any]:
+            if type(value) is not dict and not (self._is_loading and isinstance(value, abc.Mapping)):
+                raise wrong("a dict", value)
+            check_depth(depth)
+            if not required <= value.keys():
+                raise Mismatch("is missing", f"[{min(required - value.keys())!r}]")
+            converted = {}
+            for key, item in value.items():
+                try:
+                    if type(key) is not str or key not in fields:
+                        raise Mismatch(f"is not a key of {shape.label}")
+                    converted[key] = fields[key](item, depth + 1)
+                except Mismatch as error:
+                    raise error.inside(f"[{key!r:.40}]") from None
+            return converted
+
+        self._compiled[shape] = convert
+        fields.update((name, self._typeddict_field(each)) for name, each in shape.fields.items())
+        return convert
+
+    def _typeddict_field(self, shape: Shape) -> Convert:
+        """Compile a field of a TypedDict. Older saved rooms hold it in the unannotated form, so prefer that."""
+        annotated, check = self.compile(shape), self._dumper.compile(shape)
+        if shape.needs_annotation() or shape.cls in (str, int, bool):  # those three have only one form
+            return annotated
+        if self._is_trusted:
+            return self._convert_unannotated
+
+        def dump(value: Any, depth: int) -> Any:
+            check(value, depth)
+            return self._convert_unannotated(value, depth)
+
+        def load(data: Any, depth: int) -> Any:
+            value = self._convert_unannotated(data, depth)
+            check(value, depth)
+            return value
+
+        return load if self._is_loading else dump
 
     def _convert_unannotated(self, value: Any, depth: int) -> Any:
         kind = type(value)
@@ -332,7 +426,7 @@ class _Compiler:
             return value
         if kind is str:
             return _convert_str(value, depth)
-        _check_depth(depth)
+        check_depth(depth)
         convert, depth = self._convert_unannotated, depth + 1
         # Inside a tag, cbor2 decodes lists as tuples, and dicts as immutable mappings.
         if kind is list or (self._is_loading and kind is tuple):
@@ -345,26 +439,16 @@ class _Compiler:
                 and value.tag in (_TUPLE_TAG, _SET_TAG)
                 and type(value.value) in (list, tuple)
             ):
-                return _hashed(
+                return hashed(
                     tuple if value.tag == _TUPLE_TAG else set, _convert_items(convert, value.value, depth)
                 )
         elif kind is tuple:
             return cbor2.CBORTag(_TUPLE_TAG, tuple(_convert_items(convert, value, depth)))
         elif kind is set:
             return cbor2.CBORTag(_SET_TAG, tuple(sorted(_convert_items(convert, value, depth), key=encode)))
-        if dataclasses.is_dataclass(value) or isinstance(value, enum.Enum | tuple | dict | deque):
+        if dataclasses.is_dataclass(value) or isinstance(value, enum.Enum | tuple | dict | deque | frozenset):
             raise Mismatch(f"is a {kind.__name__}, which can be stored only where an annotation names that type")
         raise Mismatch(f"is a {kind.__name__}, which cannot be stored")
-
-
-def type_hints(annotated: Any) -> dict[str, Any]:
-    """Return the annotations of a class or function. Raises UsageError if one names an undefined type."""
-    try:
-        return typing.get_type_hints(annotated)
-    except NameError as error:
-        raise UsageError(
-            f"cannot read the annotations of {annotated.__qualname__}: {error}; define the type at module level"
-        ) from None
 
 
 def _atom(kind: type) -> Convert:
@@ -373,14 +457,14 @@ def _atom(kind: type) -> Convert:
             return value
         if kind is float and type(value) is int and value.bit_length() < 1000:
             return float(value)
-        raise _wrong("None" if kind is type(None) else "an int" if kind is int else f"a {kind.__name__}", value)
+        raise wrong("None" if kind is type(None) else "an int" if kind is int else f"a {kind.__name__}", value)
 
     return convert
 
 
 def _convert_str(value: Any, depth: int) -> str:
     if type(value) is not str:
-        raise _wrong("a str", value)
+        raise wrong("a str", value)
     if not value.isascii():
         try:
             value.encode()
@@ -399,21 +483,3 @@ def _convert_items(
     except Mismatch as error:
         raise error.inside(f"[{next(islice(keys, len(converted), None))!r:.40}]") from None
     return converted
-
-
-def _hashed(kind: type, items: Iterable[Any]) -> Any:
-    try:
-        return kind(items)
-    except TypeError:
-        raise Mismatch("has a key or set item that is not hashable") from None
-
-
-def _check_depth(depth: int) -> None:
-    if depth >= DEPTH_MAX:
-        raise Mismatch(f"is nested more than {DEPTH_MAX} levels deep, or contains itself")
-
-
-def _wrong(wanted: str, value: object) -> Mismatch:
-    # Show only simple values. The repr of another object may contain its address, which differs between members.
-    is_simple = type(value) in (type(None), bool, float, str) or (type(value) is int and value.bit_length() < 64)
-    return Mismatch(f"must be {wanted}, got {f'{value!r:.40}' if is_simple else type(value).__name__}")

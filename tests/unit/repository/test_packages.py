@@ -21,7 +21,8 @@ ORDERS = {
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
-    "failover.rooms": "game bulk conversion schema state context machine host events reply link room"
+    "failover.rooms": "game shapes bulk sharing adapting conversion"
+    " schema state context machine host events reply link room"
     " saved invitation session opening local __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase window cli __main__",
