@@ -31,8 +31,10 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     reply.py        a future for plain code, trio and asyncio
     link.py         sends a player's calls, and publishes the state to other threads
     room.py         Room, the player's handle
+    codes.py        compares typed codes, tickets and names
     saved.py        saved rooms in the user's data directory
     invitation.py   keeps the room's code, ticket and listing up to date
+    log_filter.py   keeps the low-level API's warnings off a player's terminal
     session.py      opens and closes the member
     opening.py      create_room, join_room and the other entry points
     local.py        LocalRoom, for unit tests

@@ -17,7 +17,7 @@ from typing import Any
 import trio
 
 import failover
-from failover import Closed, FailoverError, Member, MemberId, OutcomeUnknown, Refused
+from failover import Closed, FailoverError, Member, MemberId, OutcomeUnknown
 from failover.rooms.conversion import encode
 from failover.rooms.events import (
     HostMigrated,
@@ -44,7 +44,7 @@ EVENTS_MAX = 1024
 """How many unread events are kept. Older events are dropped."""
 REJOIN_PAUSE_S = 1.0
 CLOSE_TIMEOUT_S = 3.0
-"""How long closing waits for pending calls, and then again for the other players to confirm a departure."""
+"""How long closing waits for pending calls."""
 
 
 @dataclass(frozen=True)
@@ -202,24 +202,10 @@ class Link:
             self.paused = Paused(self._met_names)
             self.notify(self.paused)
 
-    async def finish(self, member: Member[RoomView], *, is_leaving: bool) -> bool:
-        """Send the pending calls, and leave unless a match is running. Return whether this player has left."""
+    async def flush(self) -> None:
+        """Give the pending calls some time to be answered, unless the room is paused."""
         with trio.move_on_after(CLOSE_TIMEOUT_S):
             await self.wait_until(lambda: not self._calls or self.paused)
-        if self.paused or self.latest is None:
-            return is_leaving
-        player = self.latest[0].find(self.id)
-        if not is_leaving and self.latest[0].phase == "playing" and player in self.latest[0].players:
-            return False
-        with trio.move_on_after(CLOSE_TIMEOUT_S):
-            try:
-                await member.leave()
-            except Refused:
-                pass  # this member is the only voter, so there is no other member to inform
-            except FailoverError:
-                return is_leaving
-            return True
-        return is_leaving
 
     def close(self, reason: str) -> None:
         """Fail the pending calls, and emit `RoomClosed`. Does nothing if the link is already closed."""

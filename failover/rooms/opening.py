@@ -12,6 +12,7 @@ import trio
 import failover
 from failover import ListedGame, UsageError
 from failover.node.runtime.loop_thread import LoopThread
+from failover.rooms import log_filter
 from failover.rooms.game import Game, Player
 from failover.rooms.reply import is_in_trio
 from failover.rooms.room import Room, View
@@ -62,7 +63,8 @@ def join_room(
 ) -> Room[View]:
     """Join a room, and block until this player is in it. The other arguments are those of `create_room`.
 
-    If a player of this name was in the room on this computer and has not left, they get their seat back.
+    If a player of this name was in the room on this computer and has not left, they get their seat back. Every
+    code and ticket that the room has had while it was open on this computer works for that.
 
     Args:
         code: The room's `code` or `ticket`, or the `code` of an item from `list_rooms`.
@@ -72,6 +74,9 @@ def join_room(
     Raises:
         NotAdmitted: The room is full, its match has started, or it plays another game or version.
         Unreachable: No room responded. The message names the likely cause, such as a missing relay.
+        StorageInUse: This player already has the room open on this computer.
+        WrongVersion: This player's saved room is from a newer `Game.version`, or does not fit the rules.
+        StorageCorrupt, StorageCopied: This player's saved room cannot be used.
         BadAddress: `relay` is not a valid name.
         BadTicket: `code` is neither a code nor a ticket. All these errors are `FailoverError`s, and have a
             message that you can show to the player.
@@ -91,7 +96,8 @@ def resume_room(
     A saved room remembers its relay. `relay` is used only if the room has none, or if that one does not respond.
 
     Raises:
-        StorageInUse: Another process has the room open.
+        StorageInUse: The room is already open on this computer.
+        WrongVersion: The saved room does not fit the rules. It is left unchanged.
     """
     if not isinstance(saved, SavedRoom):
         raise UsageError(f"saved must be an item from saved_rooms(), got {saved!r}")
@@ -146,6 +152,7 @@ def _start_thread(
     schema = schema_of(game)
 
     async def main(on_open: Callable[[Room[Any]], None]) -> None:
+        log_filter.filter_below(trio.lowlevel.current_root_task())  # also covers callbacks from other threads
         session = Session(schema, target, name, listed, options)
 
         def close(is_leaving: bool) -> None:

@@ -1,7 +1,10 @@
 """Manages the saved rooms in the user's data directory.
 
 Each room has a storage file, `NAME.db`, and a summary, `NAME.json`, so that menus can list rooms without opening
-them.
+them. An empty file, `NAME.hidden`, keeps a room out of those menus.
+
+Other players may be unable to resume without this copy, which can hold the only vote and the latest moves. So a
+room that has expired, or that the player left without the others' confirmation, is only hidden at first.
 """
 
 from __future__ import annotations
@@ -21,12 +24,14 @@ from typing import Any
 import platformdirs
 
 from failover import StorageFailed
+from failover.rooms.codes import key_of
 from failover.rooms.game import Game
 from failover.rooms.schema import schema_of
 
 log = logging.getLogger("failover")
 
-KEPT_S = 30 * 86_400
+LISTED_S = 30 * 86_400
+HIDDEN_S = 365 * 86_400
 FOLDER_VARIABLE = "FAILOVER_ROOMS"
 
 
@@ -46,27 +51,59 @@ class SavedRoom:
     """When the room was last open, as a Unix time."""
 
 
-def saved_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
-    """Return the rooms of this game and version that can be resumed on this computer, newest first.
+@dataclass(frozen=True)
+class Summary:
+    """The contents of `NAME.json`."""
 
-    A room is saved while it is open, so the list includes rooms that another process is using. It is deleted when
-    the player leaves it, or after 30 days without use. The rooms are kept in the user's data directory, or in the
-    folder that the environment variable `FAILOVER_ROOMS` names.
+    version: int
+    """The `Game.version` with which the room last connected."""
+    name: str
+    players: tuple[str, ...] = ()
+    code: str = ""
+    keys: frozenset[str] = frozenset()
+    """The `key_of` every code and ticket that is known to have led to the room."""
+
+
+def saved_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
+    """Return this game's rooms that can be resumed on this computer, newest first.
+
+    The list includes rooms that an earlier `Game.version` saved, and rooms that another process has open. A room
+    drops out when the player leaves it, or after 30 days without use. In case the other players still need this
+    copy, `join_room` can reopen it for another year, unless they have confirmed that the player left.
+
+    The rooms are kept in the user's data directory, or in the folder that the environment variable
+    `FAILOVER_ROOMS` names.
     """
     schema_of(game)
+    return [
+        SavedRoom(path, summary.name, summary.players, summary.code, used_at)
+        for used_at, path, summary in all_rooms(game)
+        if summary.version <= game.version and not _marker(path).exists()
+    ]
+
+
+def all_rooms(game: type[Game[Any]]) -> list[tuple[float, Path, Summary]]:
+    """Return the last use, path and summary of each room, newest first, including hidden and newer ones."""
     rooms = []
-    for summary in _folder(game).glob("*.json"):
-        with suppress(OSError, ValueError, KeyError, TypeError):  # deleted meanwhile, or not one of our files
-            values, path = json.loads(summary.read_bytes()), summary.with_suffix(".db")
-            if values["version"] == game.version and path.exists():
-                rooms.append(
-                    SavedRoom(path, values["name"], tuple(values["players"]), values["code"], _used_at(path))
-                )
-    return sorted(rooms, key=lambda room: room.saved_at, reverse=True)
+    for path in _folder(game).glob("*.db"):
+        with suppress(OSError, ValueError):  # another process deleted the room meanwhile
+            if (summary := read_summary(path)) is not None:
+                rooms.append((_used_at(path), path, summary))
+    return sorted(rooms, key=lambda room: room[:2], reverse=True)
+
+
+def read_summary(path: Path) -> Summary | None:
+    """Return a room's summary, or None if it is missing or damaged."""
+    with suppress(OSError, ValueError, KeyError, TypeError):
+        values = json.loads(path.with_suffix(".json").read_bytes())
+        code = str(values["code"])
+        keys = frozenset(map(str, (key_of(code), *values.get("keys", ())))) - {""}  # older summaries have none
+        return Summary(int(values["version"]), values["name"], tuple(values["players"]), code, keys)
+    return None
 
 
 def new_path(game: type[Game[Any]]) -> Path:
-    """Return the path for a new room's storage file, and delete the game's expired rooms."""
+    """Return the path for a new room's storage file, and hide or delete the game's expired rooms."""
     folder = _folder(game)
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -74,18 +111,34 @@ def new_path(game: type[Game[Any]]) -> Path:
         raise StorageFailed(f"cannot save rooms: {error}; set {FOLDER_VARIABLE} to a writable folder") from None
     for path in folder.glob("*.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
-            if time.time() - _used_at(path) > KEPT_S:
+            unused_s = time.time() - _used_at(path)
+            if unused_s > (HIDDEN_S if path.with_suffix(".json").exists() else LISTED_S):
                 delete(path)
+            elif unused_s > LISTED_S:
+                set_hidden(path, True)
     return folder / f"{secrets.token_hex(8)}.db"
 
 
-def write_summary(path: Path, game: Game[Any], name: str, players: list[str], code: str) -> None:
+def write_summary(path: Path, summary: Summary) -> None:
     """Replace a room's summary. A failure is only logged, because the game can continue without the summary."""
     temporary = path.with_suffix(".tmp")
     try:
-        values = {"version": game.version, "name": name, "players": players, "code": code}
-        temporary.write_text(json.dumps(values), encoding="utf-8")
+        with temporary.open("w", encoding="utf-8") as file:
+            json.dump(vars(summary) | {"keys": sorted(summary.keys)}, file)
+            file.flush()
+            os.fsync(file.fileno())  # or a power failure could leave an empty summary, and the room would be lost
         temporary.replace(path.with_suffix(".json"))
+    except OSError as error:
+        log.warning("cannot update the list of saved rooms: %s", error)
+
+
+def set_hidden(path: Path, is_hidden: bool) -> None:
+    """Remove a room from `saved_rooms`, or put it back."""
+    try:
+        if not is_hidden:
+            _marker(path).unlink(missing_ok=True)
+        elif not _marker(path).exists():  # touching the file again would postpone the room's deletion
+            _marker(path).touch()
     except OSError as error:
         log.warning("cannot update the list of saved rooms: %s", error)
 
@@ -95,6 +148,10 @@ def delete(path: Path) -> None:
     for file in _files(path):
         with suppress(OSError):
             file.unlink()
+
+
+def _marker(path: Path) -> Path:
+    return path.with_suffix(".hidden")
 
 
 def _files(path: Path) -> list[Path]:

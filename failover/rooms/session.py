@@ -2,40 +2,40 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 import trio
 
 import failover
 from failover import BadTicket, Member, StorageInUse, Superseded
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
-from failover.rooms import saved
+from failover.rooms import codes, log_filter, saved
 from failover.rooms.conversion import encode
 from failover.rooms.host import serve
 from failover.rooms.invitation import keep_invitation
 from failover.rooms.link import Call, Link
 from failover.rooms.machine import RoomMachine, RoomView
 from failover.rooms.reply import Reply
-from failover.rooms.saved import SavedRoom
+from failover.rooms.saved import SavedRoom, Summary
 from failover.rooms.schema import Schema
 
+log = logging.getLogger("failover")
+
 DIGEST_EVERY = 16
-SUMMARY_POLL_S = 0.25
-CODE_LETTERS = 8
-"""The last characters of an internet code are the room's code on the LAN."""
-_LOOKALIKES = str.maketrans("OIL", "011")
-"""Codes contain no O, I or L, and the library reads these letters as digits."""
+DISK_POLL_S = 1.0
+LEAVE_TIMEOUT_S, LEAVE_RETRY_S = 3.0, 0.1
+"""How long closing waits for the other players to confirm a departure."""
 INVITATION_WAIT_S = 2.0
 """How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
 NEW_CODE_WAIT_S = 8.0
 """The same limit for a room that may have to create its code, which first waits for the relay and the router."""
-_NOT_RESUMABLE = (BadTicket, failover.NotAdmitted, StorageInUse, failover.StorageCorrupt, failover.StorageCopied)
-"""A saved room with one of these errors is another room, or the player was kicked from it, or it is unusable."""
+_DAMAGED = (failover.StorageCorrupt, failover.StorageCopied)
 
 
 def default_settings() -> failover.Settings:
@@ -55,12 +55,14 @@ class Session:
     def __init__(
         self, schema: Schema, target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
     ) -> None:
-        self._schema, self._target, self._listed = schema, target, listed
+        self._schema, self._listed = schema, listed
+        self._target = codes.cleaned(target) if isinstance(target, str) else target
         self._name = target.name if isinstance(target, SavedRoom) else name
         self._options = {"settings": default_settings(), **options}
         self._surroundings = options.get("surroundings") or failover.Surroundings()
         self._path: Path | None = None
-        self._summary: tuple[list[str], str] | None = None
+        self._summary: Summary | None = None
+        """What was last saved about the room, or None until the room has opened."""
         self._closing = trio.Event()
         self._is_leaving = self._has_left = False
         self.link = Link(self._surroundings.clock)
@@ -73,11 +75,10 @@ class Session:
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
         """Open the room, keep it running during the `async with` block, and then close it."""
-        link = self.link
         async with open_unwrapping_nursery() as nursery:
-            await nursery.start(self._run, nursery)
             try:
-                await link.wait_until(lambda: link.latest or link.paused)
+                await self._connect(nursery)
+                link = self.link
                 with trio.move_on_after(INVITATION_WAIT_S if isinstance(self._target, str) else NEW_CODE_WAIT_S):
                     await link.wait_until(lambda: link.ticket or link.paused)
                 self._save_summary()
@@ -85,7 +86,24 @@ class Session:
             finally:
                 self._closing.set()
 
+    async def _connect(self, nursery: trio.Nursery) -> None:
+        """Start `_run`, and wait until the room is connected, paused or closed."""
+        link = self.link
+        await nursery.start(self._run, nursery)
+        await link.wait_until(lambda: link.latest or link.paused)
+        if self._has_left and link.latest is None and isinstance(self._target, str):
+            # The saved room has just learned that its player left or was kicked, so join as a new player.
+            link = self.link = Link(self._surroundings.clock)
+            self._has_left = False
+            try:
+                await nursery.start(self._run, nursery)
+            except failover.Unreachable as error:
+                raise failover.NotAdmitted("You are no longer in this room. Ask for a new code.") from error
+            await link.wait_until(lambda: link.latest or link.paused)
+
     async def _run(self, nursery: trio.Nursery, task_status: trio.TaskStatus[None]) -> None:
+        log_filter.filter_below(trio.lowlevel.current_task())
+
         @asynccontextmanager
         async def opener() -> AsyncIterator[Member[RoomView]]:
             async with AsyncExitStack() as stack:
@@ -121,38 +139,91 @@ class Session:
             is_expected = isinstance(error, failover.FailoverError) or error is stopped_by
             if not (is_expected and scope.shield):  # without the shield, the room has not opened yet
                 raise
-            reason = f"The room was closed by an error: {error}"
+            problem = error.__cause__ if isinstance(error, failover.MachineFailed) else None
+            reason = f"The room was closed by an error: {problem or error}"
+            log.error("%s", reason, exc_info=problem)
         finally:
             if self._has_left and self._path is not None:
                 saved.delete(self._path)
                 self._path = None
+            elif self._is_leaving and self._path is not None:
+                saved.set_hidden(self._path, True)
             self._save_summary()
             self.link.close(reason)
 
     async def _open_first(self, stack: AsyncExitStack) -> Member[RoomView]:
         """Open the member. A player who already has a seat in the target room gets that seat back."""
-        target, game = self._target, type(self._schema.game)
+        target = self._target
         if isinstance(target, SavedRoom):
             if not target.path.exists():
                 raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
-            return await self._open(stack, target.path)
-        if target is not None:
-            mine = [room for room in saved.saved_rooms(game) if _folded(room.name) == _folded(self._name)]
-            for room in mine:  # a paused room does not answer to its code, so compare the codes first
-                if room.code and _letters(room.code)[-CODE_LETTERS:] == _letters(target)[-CODE_LETTERS:]:
-                    with suppress(*_NOT_RESUMABLE):
-                        return await self._open(stack, room.path)
-            with suppress(BadTicket):  # the target is not a short code, so it is a ticket
+            known = saved.read_summary(target.path) or Summary(self._schema.game.version, self._name)
+            return await self._reopen(stack, target.path, known)
+        if target is None:
+            return await self._open_new(stack, None)
+        rooms = saved.all_rooms(type(self._schema.game))
+        mine = {path: summary for _, path, summary in rooms if codes.is_same_name(summary.name, self._name)}
+        if not (key := codes.key_of(target)).startswith(codes.TICKET_PREFIX):
+            for path, summary in mine.items():  # a paused room does not answer to its code, so look here first
+                if key in summary.keys:
+                    return await self._reopen(stack, path, summary)
+            with suppress(BadTicket):  # opening the member reports this
                 target = await failover.ticket_by_code(target, **self._discovery_options())
-            for room in mine:
-                with suppress(*_NOT_RESUMABLE):
-                    return await self._open(stack, room.path, ticket=target)
-        path = saved.new_path(game)
+        return await self._open_with_ticket(stack, target, mine)
+
+    async def _open_with_ticket(
+        self, stack: AsyncExitStack, ticket: str, mine: dict[Path, Summary]
+    ) -> Member[RoomView]:
+        removed_from = []
+        for path, summary in mine.items():
+            is_target = codes.key_of(ticket) in summary.keys
+            # Older summaries do not identify the room, so only opening it shows whether it is the right one.
+            may_be_target = not any(key.startswith(codes.TICKET_PREFIX) for key in summary.keys)
+            if is_target or (may_be_target and summary.version <= self._schema.game.version):
+                with suppress(BadTicket, *(() if is_target else (StorageInUse, *_DAMAGED))):
+                    try:
+                        return await self._reopen(stack, path, summary, ticket=ticket)
+                    except failover.NotAdmitted:
+                        removed_from.append(path)
+        member = await self._open_new(stack, ticket)
+        for path in removed_from:  # the new copy takes over the codes, which would otherwise lead to a dead end
+            self._save_summary(*mine[path].keys)
+            saved.delete(path)
+        return member
+
+    async def _open_new(self, stack: AsyncExitStack, ticket: str | None) -> Member[RoomView]:
+        path = saved.new_path(type(self._schema.game))
         try:
-            return await self._open(stack, path, ticket=target, create=target is None)
+            member = await self._open(stack, path, ticket=ticket, create=ticket is None)
         except BaseException:
             saved.delete(path)
             raise
+        self._remember(Summary(self._schema.game.version, self._name), ticket)
+        return member
+
+    async def _reopen(
+        self, stack: AsyncExitStack, path: Path, summary: Summary, ticket: str | None = None
+    ) -> Member[RoomView]:
+        """Open a saved room, and explain a failure in the player's terms."""
+        room = f"{summary.name}'s saved room {summary.code}".strip()
+        if summary.version > (version := self._schema.game.version):
+            raise failover.WrongVersion(
+                f"{room} was last played with version {summary.version} of the game, but this is version "
+                f"{version}. Update the game to resume it."
+            )
+        try:
+            member = await self._open(stack, path, ticket=ticket)
+        except StorageInUse as error:
+            raise StorageInUse(
+                f"This room is already open on this computer, as {summary.name}. Switch to that game, or close "
+                "it first."
+            ) from error
+        except _DAMAGED as error:
+            problem = "is damaged" if isinstance(error, failover.StorageCorrupt) else "is a copy or an old backup"
+            raise type(error)(f"{room} {problem}. To join as a new player, delete {path}") from error
+        saved.set_hidden(path, False)
+        self._remember(summary, ticket)
+        return member
 
     def _discovery_options(self) -> dict[str, Any]:
         bind = self._options.get("bind", "::")
@@ -175,29 +246,72 @@ class Session:
         """Run until the room is closed, or until the member stops and `run_member` cancels this task."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._keep_summary)
+            nursery.start_soon(_report_disk_errors, member)
             nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
             nursery.start_soon(self.link.run, member)
             await self._closing.wait()
             with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
-                self._has_left = await self.link.finish(member, is_leaving=self._is_leaving)
+                await self.link.flush()
+                self._has_left = self._should_leave() and await _leave(member)
             nursery.cancel_scope.cancel()
 
-    async def _keep_summary(self) -> None:
+    def _should_leave(self) -> bool:
+        """Return whether to ask the others for a departure. A player who closes during a match keeps the seat."""
+        if self.link.paused or self.link.latest is None:
+            return False
+        room = self.link.latest[0]
+        return self._is_leaving or room.phase != "playing" or room.find(self.link.id) not in room.players
+
+    async def _keep_summary(self) -> NoReturn:
         while True:
-            await trio.sleep(SUMMARY_POLL_S)
             self._save_summary()
+            await self.link.changed.wait()
 
-    def _save_summary(self) -> None:
-        if self.link.latest is not None and self._path is not None:
-            summary = [each.name for each in self.link.latest[0].players], self.link.code
-            if summary != self._summary:
-                saved.write_summary(self._path, self._schema.game, self._name, *summary)
-                self._summary = summary
+    def _remember(self, summary: Summary, ticket: str | None) -> None:
+        """Record how the room was reached. The others may need this copy even if it never gets their state."""
+        typed = self._target if isinstance(self._target, str) else ""
+        keys = {codes.key_of(typed), codes.key_of(ticket or "")} - {""}
+        self._summary = replace(summary, keys=summary.keys | keys)
+        assert self._path is not None
+        saved.write_summary(self._path, self._summary)
+
+    def _save_summary(self, *more_keys: str) -> None:
+        """Add what this session has learned to the summary. What it does not know yet stays as it was."""
+        link, summary = self.link, self._summary
+        if summary is None or self._path is None:
+            return
+        keys = summary.keys | {*more_keys, codes.key_of(link.code), codes.key_of(link.ticket)} - {""}
+        summary = replace(summary, code=link.code or summary.code, keys=keys)
+        if link.latest is not None:
+            players = tuple(each.name for each in link.latest[0].players)
+            summary = replace(summary, version=self._schema.game.version, players=players)
+        if summary != self._summary:
+            saved.write_summary(self._path, summary)
+            self._summary = summary
 
 
-def _folded(name: str) -> str:
-    return str(name).strip().casefold()
+async def _leave(member: Member[RoomView]) -> bool:
+    """Try to leave the cluster. Return whether it is certain that no other player needs this member's storage."""
+    with trio.move_on_after(LEAVE_TIMEOUT_S):
+        while True:
+            try:
+                await member.leave()
+            except failover.Refused:  # this member is the only voter, so the others cannot resume without it
+                others = [each for each in member.members if each.id != member.id and not each.is_witness]
+                if not any(each.is_connected for each in others):
+                    return not others
+                await trio.sleep(LEAVE_RETRY_S)  # they are about to get a vote, or to leave as well
+            except failover.FailoverError:
+                return False
+            else:
+                return True
+    return False
 
 
-def _letters(code: str) -> str:
-    return "".join(filter(str.isalnum, code)).upper().translate(_LOOKALIKES)
+async def _report_disk_errors(member: Member[RoomView]) -> NoReturn:
+    reported = ""
+    while True:
+        await trio.sleep(DISK_POLL_S)
+        if (problem := member.status().storage_error) and not reported:
+            log.warning("cannot save the room, so the game may stall until this is fixed: %s", problem)
+        reported = problem

@@ -23,7 +23,7 @@ ORDERS = {
     " member_api",
     "failover.rooms": "game shapes bulk sharing adapting conversion"
     " schema state context machine host events reply link room"
-    " saved invitation session opening local __init__",
+    " codes saved invitation log_filter session opening local __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase *",

@@ -313,15 +313,15 @@ async def test_a_player_can_continue_alone_and_the_other_gets_their_seat_back(pa
     assert sorted(ben.room.view.lines) == ["Ada: alone", "Ben: back", "disconnect Ben", "reconnect Ben"]
 
 
-async def test_unused_rooms_are_deleted_after_30_days(party):
+async def test_unused_rooms_are_deleted_after_a_year(party):
     old, recent = await saved_match(party)
-    for room, days in ((old, 31), (recent, 29)):
+    for room, days in ((old, 366), (recent, 29)):
         for file in room.path.parent.glob(f"{room.path.stem}.*"):
             os.utime(file, (time.time() - days * 86_400,) * 2)
     recent.path.with_name("damaged.json").write_bytes(b"\xff{")
     await party.open(Diary, "Dev")
     assert [room.name for room in saved_rooms(Diary)] == ["Dev", "Ben"]
-    assert saved_rooms(NewerDiary) == saved_rooms(OtherGame) == []
+    assert saved_rooms(OtherGame) == []
     with pytest.raises(failover.StorageMissing):
         await party.open(Diary, "", old)
     assert list(old.path.parent.glob(f"{old.path.stem}.*")) == []
