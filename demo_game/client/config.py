@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import math
 import os
 from collections.abc import Callable
 from contextlib import suppress
@@ -84,7 +85,9 @@ class SessionConfig:
     @property
     def settings(self) -> failover.Settings:
         """The member's settings. mDNS is off on loopback, where it could only trigger a firewall prompt."""
-        return failover.Settings(port_mapping=self.map_port, lan_discovery=not self.is_on_loopback)
+        # A replay begins at the latest snapshot that this member has restored, so snapshots should stay rare.
+        timing = failover.Timing(snapshot_replay_s=math.inf)
+        return failover.Settings(timing=timing, port_mapping=self.map_port, lan_discovery=not self.is_on_loopback)
 
     def as_solo(self) -> SessionConfig:
         """Return a copy for a solo game, which contacts neither a relay nor the router."""

@@ -77,11 +77,11 @@ class Dispatcher:
             parts.server.stop(effects.stop_host)
         if effects.apply:
             try:
-                self._apply(effects.apply)
+                took_s = self._apply(effects.apply)
             except MachineFailed as error:
                 parts.lifecycle.stop(error)
                 raise
-            parts.loop.on_applied(effects.apply[-1].index)
+            parts.loop.on_applied(effects.apply[-1].index, took_s)
         if effects.install_snapshot is not None:
             parts.snapshots.install(effects.install_snapshot, received_snapshot, self._on_restored)
         if effects.keep_snapshot is not None:
@@ -108,10 +108,12 @@ class Dispatcher:
 
     # --- applying log entries ---
 
-    def _apply(self, entries: tuple[Entry, ...]) -> None:
+    def _apply(self, entries: tuple[Entry, ...]) -> float:
+        """Apply a batch of entries, and return the time spent on the work that a replay would repeat."""
         parts, replica, divergence = self._components, self._components.replica, self._components.divergence
         session, cluster_info, has_membership = parts.server.session, replica.cluster_info, False
         commits = session.commits if session is not None else {}
+        began_at = parts.loop.clock()
         for entry, record in zip(entries, replica.kinds.records_of(entries), strict=True):
             reply = replica.apply(entry, record)
             if (caller := getattr(record, "caller", None)) is not None:
@@ -121,6 +123,7 @@ class Dispatcher:
             if entry.index >= divergence.next_index:
                 divergence.on_applied(entry.index, is_host=session is not None)
             has_membership = has_membership or entry.membership is not None
+        took_s = parts.loop.clock() - began_at
         replica.refresh_view()
         if session is not None and session.progressed:
             session.progressed.unpark_all()
@@ -136,6 +139,7 @@ class Dispatcher:
             parts.meetings.review()
         if parts.lifecycle.changed:
             parts.lifecycle.changed.unpark_all()
+        return took_s
 
     def _answer(self, caller: Caller, reply: bytes | None) -> None:
         if caller.member == self._me and reply is not None:

@@ -7,6 +7,8 @@
 
 from __future__ import annotations
 
+import math
+
 from failover.ids import LogIndex
 from failover.raft.effects import SnapshotMeta
 from failover.raft.log import Log
@@ -18,6 +20,8 @@ APPLY_BATCH_SIZE = 256
 
 At 10 µs per entry, a batch takes a few milliseconds.
 """
+SNAPSHOT_SPACING = 20
+"""Snapshots for `Timing.snapshot_replay_s` are at least this many times their own duration apart."""
 
 
 class ApplyProgress:
@@ -28,6 +32,12 @@ class ApplyProgress:
         self._timing = timing
         self.applied_index = self.handed_out = log.snapshot_index
         self._bytes_since_snapshot = 0
+        self._replay_s = 0.0
+        """How long the entries since the last snapshot took to apply, and would therefore take to replay."""
+        self._is_replay_slow = False
+        self._snapshot_began_at = -math.inf
+        self._snapshot_durations_s: tuple[float, ...] = ()
+        """How long the last two snapshots took. The shorter one counts, because a pause can inflate the other."""
         self._is_taking_snapshot = False
         self.wants_snapshot = False
         """Whether enough entries have been applied since the last snapshot that a new snapshot is due."""
@@ -47,27 +57,34 @@ class ApplyProgress:
         self._update()
         return tuple(self._log.between(after, self.handed_out))
 
-    def on_applied(self, index: LogIndex) -> None:
-        """Record that the state machine has applied everything up to `index`."""
+    def on_applied(self, index: LogIndex, took_s: float, now: float) -> None:
+        """Record that the state machine has applied everything up to `index`, and how long this batch took."""
         assert self.applied_index <= index <= self.handed_out
         self.applied_index = index
+        self._replay_s += took_s
+        if self._replay_s >= self._timing.snapshot_replay_s and not self._is_taking_snapshot:
+            snapshot_s = min(self._snapshot_durations_s, default=0.0)
+            is_rested = now >= self._snapshot_began_at + SNAPSHOT_SPACING * snapshot_s
+            self._is_replay_slow = is_rested and self._replay_s >= snapshot_s
         self._update()
 
-    def begin_snapshot(self, durable_index: LogIndex) -> bool:
+    def begin_snapshot(self, durable_index: LogIndex, now: float) -> bool:
         """Return True if a snapshot should be taken now, and if so, mark that snapshot as in progress."""
         # A snapshot must not get ahead of the stored log, so the applied entries have to be durable first.
         if not self.wants_snapshot or self._is_taking_snapshot or durable_index < self.applied_index:
             return False
-        self._is_taking_snapshot, self._bytes_since_snapshot = True, 0
-        self._update()
+        self._is_taking_snapshot, self._snapshot_began_at = True, now
+        self._restart_counting()
         return True
 
-    def on_snapshot_stored(self, meta: SnapshotMeta | None) -> LogIndex | None:
+    def on_snapshot_stored(self, meta: SnapshotMeta | None, now: float) -> LogIndex | None:
         """Compact the log after a snapshot has been stored. `meta` is None if storing it failed.
 
         Returns the last index that was dropped from the log, or None if no entries were dropped.
         """
         log, timing = self._log, self._timing
+        if self._is_taking_snapshot:  # a witness only stores the leader's snapshots
+            self._snapshot_durations_s = (*self._snapshot_durations_s[-1:], now - self._snapshot_began_at)
         self._is_taking_snapshot = False
         if meta is None or meta.last_index <= log.snapshot_index:
             return None  # the snapshot was not stored, or a newer one from the leader has replaced it
@@ -85,10 +102,13 @@ class ApplyProgress:
     def on_restored(self, index: LogIndex) -> None:
         """Record that the state machine was restored from the leader's snapshot."""
         self.applied_index = self.handed_out = index
-        self._bytes_since_snapshot = 0
+        self._restart_counting()
+
+    def _restart_counting(self) -> None:
+        self._bytes_since_snapshot, self._replay_s, self._is_replay_slow = 0, 0.0, False
         self._update()
 
     def _update(self) -> None:
         count, timing = self.applied_index - self._log.snapshot_index, self._timing
-        is_large = count > 0 and self._bytes_since_snapshot >= timing.snapshot_bytes
-        self.wants_snapshot = count >= timing.snapshot_entries or is_large
+        is_costly = self._is_replay_slow or self._bytes_since_snapshot >= timing.snapshot_bytes
+        self.wants_snapshot = count >= timing.snapshot_entries or (count > 0 and is_costly)

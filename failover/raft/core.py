@@ -480,11 +480,14 @@ class Core:
             self._leader_role.replication.advance_commit(now)
         return was_candidate or state.commit_index > commit_index or state.apply_progress.wants_snapshot
 
-    def on_applied(self, index: LogIndex, now: float) -> bool:
-        """Record that all entries up to `index` are applied. Return True if there may be new effects."""
+    def on_applied(self, index: LogIndex, now: float, took_s: float = 0.0) -> bool:
+        """Record that all entries up to `index` are applied. Return True if there may be new effects.
+
+        `took_s` is the time that the state machine spent on this batch of entries.
+        """
         self._check_lease(now)
         progress = self._state.apply_progress
-        progress.on_applied(index)
+        progress.on_applied(index, took_s, now)
         may_host_now = self._leader_role is not None and not self._leader_role.has_hosted
         return may_host_now or progress.wants_snapshot or progress.handed_out < self._state.commit_index
 
@@ -502,7 +505,7 @@ class Core:
         """
         self._check_lease(now)
         self._state.keeping = None
-        if (upto := self._state.apply_progress.on_snapshot_stored(meta)) is not None:
+        if (upto := self._state.apply_progress.on_snapshot_stored(meta, now)) is not None:
             self._state.disk_progress.compact_to(upto)
 
     def on_snapshot_installed(self, now: float, *, succeeded: bool = True) -> None:
@@ -544,7 +547,9 @@ class Core:
         apply = () if state.installing else progress.next_entries(state.commit_index)
         state.deadline = self._next_deadline(now)
         take_snapshot = (
-            progress.wants_snapshot and self._may_take_snapshot() and progress.begin_snapshot(disk.durable_index)
+            progress.wants_snapshot
+            and self._may_take_snapshot()
+            and progress.begin_snapshot(disk.durable_index, now)
         )
         return state.out.take(write, apply, take_snapshot, become_host, state.deadline)
 

@@ -7,6 +7,7 @@ the missing entries have arrived.
 
 from __future__ import annotations
 
+import math
 from hashlib import sha256
 
 from failover.ids import LogIndex, MemberId, Term
@@ -26,6 +27,11 @@ from failover.raft.messages import (
 
 BUFFERED_MESSAGES_MAX = 64
 BUFFERED_BYTES_MAX = 4 * 1024 * 1024
+APPLY_LAG_S, APPLY_LAG_HEARTBEATS = 0.3, 3
+"""A follower has a backlog if its state machine lags the commit index by more than both of these.
+
+The lag is a time and not a number of entries, because an entry can take microseconds or milliseconds to apply.
+"""
 
 
 class FollowerRole:
@@ -39,6 +45,10 @@ class FollowerRole:
         """The highest commit index received in an `AppendEntries`. It may be beyond the end of the local log."""
         self._commitment: ExitCommitment | None = None
         self._dismissed_in_term = Term(0)
+        self._apply_target = LogIndex(0), -math.inf
+        """A commit index that the state machine is working toward, and the time at which it was current."""
+        self._applied_as_of = -math.inf
+        """The state machine has applied every entry that was known to be committed at this time."""
 
     def reject_stale(
         self, sender: MemberId, message: AppendEntries | CommitNotice | Heartbeat | InstallSnapshot
@@ -71,7 +81,7 @@ class FollowerRole:
             state.term,
             message.round,
             granted_s,
-            state.log.last_index,
+            LogIndex(0) if self._check_backlog(now) else state.log.last_index,
             state.is_leaving,
             policy.fitness.hint,
             now < policy.deprioritized_until,
@@ -84,6 +94,18 @@ class FollowerRole:
             state.send_now(sender, response)
         else:
             state.send_after_store(sender, response)
+
+    def _check_backlog(self, now: float) -> bool:
+        """Measure how far the state machine lags, and return whether it is too far behind to vote or host.
+
+        The measurement uses rounds, as for catching up new servers in the Raft dissertation, §4.2.1.
+        """
+        state, (target_index, target_at) = self._state, self._apply_target
+        applied, committed = state.apply_progress.applied_index, max(state.commit_index, self.leader_commit_index)
+        if applied >= target_index:
+            self._applied_as_of = now if applied >= committed else target_at
+            self._apply_target = committed, now
+        return now - self._applied_as_of > max(APPLY_LAG_S, APPLY_LAG_HEARTBEATS * state.timing.heartbeat_s)
 
     def on_announcement(self, message: RankingNotice | ExitCommitment) -> None:
         """Store the leader's ranking of the members, or the hash for verifying that the leader has crashed."""

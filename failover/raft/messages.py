@@ -126,7 +126,11 @@ class HeartbeatResponse:
     promise_s: float
     """How long the sender promises not to vote, which is at most the requested time. 0 means no promise."""
     last_log_index: LogIndex
-    """The last index in the sender's log. The entries up to it do not necessarily match the leader's."""
+    """The last index in the sender's log, or 0 while the sender is still applying a backlog of committed entries.
+
+    The entries up to this index do not necessarily match the leader's. The backlog has no field of its own,
+    because older libraries would drop the whole response.
+    """
     is_leaving: bool = False
     """The sender is closing, and wants neither to vote nor to host."""
     hint: int = UNKNOWN_HINT

@@ -88,6 +88,8 @@ class Progress:
 
         The follower's entries up to this index might not be durable yet, and might differ from the leader's.
         """
+        self.has_backlog = False
+        """Whether the follower has reported that it has yet to apply the committed entries."""
         self.is_leaving = self.is_deprioritized = False
         self._leaving_round = 0
         """The leader's heartbeat round number when the follower's latest report that it is closing arrived.
@@ -178,7 +180,7 @@ class Progress:
 
     def record_report(self, response: HeartbeatResponse, current_round: int) -> bool:
         """Record the status in a heartbeat response. Return True if the follower's willingness to host changed."""
-        self.reported_index = response.last_log_index
+        self.reported_index, self.has_backlog = response.last_log_index, response.last_log_index == 0
         if response.is_leaving:
             self._leaving_round = current_round
         elif self.is_leaving and response.round <= self._leaving_round:
@@ -188,14 +190,16 @@ class Progress:
         self.hint = response.hint
         return before != (self.is_leaving, self.is_deprioritized)
 
-    def update_readiness(self, last_index: LogIndex, now: float) -> float:
+    def update_readiness(self, last_index: LogIndex, now: float, *, must_have_applied: bool) -> float:
         """Return the time at which the follower became reachable and caught up, or inf if it is not both.
 
         Call this periodically. A follower that is briefly behind after a burst of entries still counts as ready.
+        With `must_have_applied`, a follower that has stored the log but is still replaying it does not.
         """
         if self.is_caught_up(last_index):
             self._caught_up_at = now
         is_ready = self.is_reachable(now) and self._caught_up_at > now - REACHABLE_S
+        is_ready = is_ready and not (must_have_applied and self.has_backlog)
         self._ready_since = min(self._ready_since, now) if is_ready else math.inf
         return self._ready_since
 

@@ -85,7 +85,10 @@ class Replication:
             if message.index > hint_index and (found_index, found_term) == (hint_index, message.hint_term):
                 self._fill_gap(sender, progress, hint_index, message.index, now)
                 return
-        needs_snapshot = hint_index < log.base_index or found_term > message.hint_term
+        # A member with an empty log gets the snapshot even if no entry has been compacted yet, because restoring
+        # it is faster than replaying the entries that it covers.
+        is_new = hint_index == 0 and log.snapshot is not None
+        needs_snapshot = is_new or hint_index < log.base_index or found_term > message.hint_term
         if found_index >= message.index and not needs_snapshot:
             # The rejection suggests no earlier index, so a new probe would fail in the same way. Wait for the
             # retransmission timer instead.
@@ -114,10 +117,17 @@ class Replication:
     def _update_witness(self, witness: MemberId, progress: Progress, held_index: LogIndex, now: float) -> None:
         """Send the leader's latest snapshot to a witness, if the witness does not have it yet.
 
-        A witness cannot take snapshots of its own, so it needs the leader's snapshot to compact its log.
+        A witness cannot take snapshots of its own, so it needs the leader's snapshot to compact its log. It
+        replays nothing, so it skips the frequent snapshots that only shorten a replay.
         """
-        snapshot = self._state.log.snapshot
-        if snapshot is not None and progress.offer_snapshot(held_index, snapshot.last_index, now):
+        log, snapshot = self._state.log, self._state.log.snapshot
+        if snapshot is None:
+            return
+        is_recent = (
+            log.base_index < held_index < snapshot.last_index
+            and log.size_between(held_index, snapshot.last_index) < self._state.timing.snapshot_bytes
+        )
+        if not is_recent and progress.offer_snapshot(held_index, snapshot.last_index, now):
             self._state.out.send_snapshot.append(witness)
 
     def on_snapshot_sent(self, member: MemberId, now: float, *, arrived: bool) -> None:
@@ -162,7 +172,8 @@ class Replication:
             if progress.retransmit_at > now:
                 continue
             if progress.sending is SNAPSHOT:
-                state.send_now(member, self._append_after(log.base_index, ()))
+                # Every log matches at index 0, so a probe there could not show whether the snapshot is installed.
+                state.send_now(member, self._append_after(max(log.base_index, LogIndex(1)), ()))
                 progress.record_snapshot_probe(now)
             else:
                 progress.on_timeout(log.base_index)

@@ -30,7 +30,8 @@ _BOUNDS: Final = {
         ("heartbeat_s", "promise_s", "promise_ceiling_first_s", "margin_s"), (_DURATION_MIN_S, math.inf)
     ),
     **dict.fromkeys(
-        ("repeat_min_s", "write_stall_s", "hand_over_s", "voter_grace_s"), (_DURATION_MIN_S, math.inf)
+        ("repeat_min_s", "write_stall_s", "hand_over_s", "voter_grace_s", "snapshot_replay_s"),
+        (_DURATION_MIN_S, math.inf),
     ),
     **dict.fromkeys(("stagger_s", "notice_s", "swap_dwell_s", "fitter_dwell_s", "fitter_rest_s"), (0, math.inf)),
     **dict.fromkeys(("batch_bytes", "window_messages", "window_bytes", "uncommitted_bytes"), (1, math.inf)),
@@ -120,6 +121,13 @@ class Timing:
     """A snapshot is taken once this many entries have been applied since the previous one."""
     snapshot_bytes: int = 8 * 1024 * 1024
     """A snapshot is also taken once this many command bytes have been applied since the previous one."""
+    snapshot_replay_s: float = 0.020
+    """A snapshot is also taken once the entries since the previous one have taken this long to apply.
+
+    This limits the time that a member spends on replaying the log when it joins or restarts. A large state is
+    saved less often: the entries must also have taken longer than a snapshot takes, and these snapshots are spaced
+    so that they use at most 5 % of the time. Set this field to `math.inf` to count only entries and bytes.
+    """
     kept_entries: int = 5_000
     """The number of log entries retained after compaction. Must not exceed `snapshot_entries`.
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
 import pytest
@@ -21,6 +22,7 @@ def test_a_large_snapshot_is_sent_and_restored_while_commits_continue(tmp_path, 
         RELAXED.timing,
         snapshot_bytes=mebibytes * COMMAND,  # one snapshot, as soon as the state has its full size
         snapshot_entries=1_000_000,
+        snapshot_replay_s=math.inf,
         kept_entries=1_000_000,
         kept_bytes=4 * COMMAND,
     )

@@ -3,7 +3,7 @@
 The state machine produces its snapshot in chunks, and the main loop runs between them. The disk writer stores the
 chunks as small jobs, and writes log entries between them. A snapshot from a peer goes to a temporary file first.
 
-Small jobs matter because all members take snapshots at the same log indexes. A single long disk job would delay
+Small jobs matter because all members take snapshots at about the same time. A single long disk job would delay
 commits on every member at once.
 """
 

@@ -197,10 +197,10 @@ class Engine:
                 return None, False
             return entry.index, entry.index == self._core.commit_index + 1
 
-    def on_applied(self, index: LogIndex) -> bool:
+    def on_applied(self, index: LogIndex, took_s: float) -> bool:
         """Notify the Raft core that the log is applied up to `index`. Return whether the core has new output."""
         with self._lock:
-            return self._core.on_applied(index, self._clock())
+            return self._core.on_applied(index, self._clock(), took_s)
 
     def on_stored(self, number: int) -> bool:
         """Record that all writes up to sequence number `number` are durable.

@@ -184,9 +184,9 @@ class MainLoop:
         else:
             self.with_peers(self._send_unreliable)
 
-    def on_applied(self, index: LogIndex) -> None:
-        """Report to the Raft core that the log entries up to `index` have been applied."""
-        self._has_commands |= self.engine.on_applied(index)
+    def on_applied(self, index: LogIndex, took_s: float) -> None:
+        """Report to the Raft core that the log is applied up to `index`, and how long this batch took."""
+        self._has_commands |= self.engine.on_applied(index, took_s)
 
     def on_stored(self, number: int) -> None:
         """Report that the writes up to sequence number `number` are durable. The disk writer calls this."""

@@ -149,12 +149,17 @@ class LeaderPolicy:
         # not wait for unresponsive voters to return or for learners to prove reliable. A learner that is closing
         # does not make the change urgent. Otherwise members that join only briefly would be promoted needlessly.
         is_closing = any(each.is_leaving for m, each in self._progress.items() if m in membership.all_voters)
-        is_urgent = is_leaving or me in witnesses or is_closing
+        # A member that is still replaying the log could stall the others as a voter. It is promoted only if this
+        # leader needs a successor, because the alternative is then to have no host at all.
+        needs_successor = is_leaving or me in witnesses
+        is_urgent = needs_successor or is_closing
         grace_s, steady_s = (REACHABLE_S, 0.0) if is_urgent else (timing.voter_grace_s, STEADY_S)
         own_hint = self.ranking.smooth(me, self._state.fitness.hint)
         health = {me: MemberHealth(member=me, hint=own_hint, is_witness=me in witnesses, is_leaving=is_leaving)}
         for member, progress in self._progress.items():
-            ready_since = progress.update_readiness(self._log.last_index, now)
+            ready_since = progress.update_readiness(
+                self._log.last_index, now, must_have_applied=not needs_successor
+            )
             is_responding = progress.heard_at > now - HEARTBEATS_MISSED_MAX * timing.heartbeat_s
             health[member] = MemberHealth(
                 member=member,
@@ -243,8 +248,9 @@ class LeaderPolicy:
     def best(self, members: Collection[MemberId], now: float) -> MemberId | None:
         """Return the best successor among `members`, or None if `members` is empty.
 
-        The best successor is the fittest member that is nearly caught up. If no member is nearly caught up, the
-        member with the longest log is chosen. Members that recently failed to take over are the last choice.
+        The best successor is the fittest member that is nearly caught up, preferably one that has also applied the
+        log. If no member is nearly caught up, the member with the longest log is chosen. Members that recently
+        failed to take over are the last choice.
         """
         hints = {each.member: each.hint for each in self.ranking.order}
 
@@ -253,7 +259,8 @@ class LeaderPolicy:
             is_close = progress.is_caught_up(self._log.last_index)
             hint = hints.get(member, 0) if is_close else 0
             has_failed = self._state.failed_transfers.has(member, now)
-            return not has_failed, is_close, not progress.is_deprioritized, hint, progress.match_index, member
+            is_preferred = not progress.is_deprioritized and not progress.has_backlog
+            return not has_failed, is_close, is_preferred, hint, progress.match_index, member
 
         return max(members, key=score, default=None)
 

@@ -27,7 +27,7 @@ class MemberHealth:
     hint: int = UNKNOWN_HINT
     is_witness: bool = False
     is_ready: bool = True
-    """True if the member is reachable and holds nearly the whole log."""
+    """True if the member is reachable, holds nearly the whole log and has applied it."""
     is_steady: bool = True
     """True if the member has been reachable and caught up for long enough to be promoted to voter."""
     has_failed: bool = False

@@ -34,6 +34,8 @@ TIMES = {
     "LeaderPolicy": ("elected_at", "review_at", "_announced_at", "_regrows_at", "_rests_until", "_committed_at"),
     "Debounce": ("_since",),
     "Replication": ("notice_at",),
+    "FollowerRole": ("_apply_target", "_applied_as_of"),
+    "ApplyProgress": ("_snapshot_began_at",),
     "Progress": (
         "heard_at",
         "heartbeat_due",
@@ -56,6 +58,7 @@ DURATIONS = {
     "CandidateRole": ("_vote_timeout_s", "_pre_vote_timeout_s"),
     "DiskTimeout": ("_first_s", "_seconds"),
     "Progress": ("_snapshot_backoff_s",),
+    "ApplyProgress": ("_replay_s", "_snapshot_durations_s"),
     "Member": ("tick_s",),
     "Chosen": ("value_s",),
 }

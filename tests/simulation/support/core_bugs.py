@@ -335,7 +335,9 @@ def snapshot_holds_an_uncommitted_membership(patch):
 @shows_in("ordinary", first_seed=2)
 def snapshot_outruns_the_disk(patch):
     is_due = ApplyProgress.begin_snapshot
-    patch.setattr(ApplyProgress, "begin_snapshot", lambda self, durable_index: is_due(self, self.applied_index))
+    patch.setattr(
+        ApplyProgress, "begin_snapshot", lambda self, durable_index, now: is_due(self, self.applied_index, now)
+    )
 
 
 # --- the host ---

@@ -189,6 +189,15 @@ def test_a_leader_sends_its_witness_each_newer_snapshot_once():
     assert leader.snapshots_sent == [C, C]
 
 
+def test_a_witness_is_not_sent_a_snapshot_that_would_compact_little():
+    leader = bench(A).lead()
+    for _ in range(20):
+        leader.propose()
+    leader.answer_appends(B, C)
+    leader.core.on_snapshot_stored(meta(20, 2, WITNESSED), leader.now)
+    assert holds(leader.round(), C, 12).snapshots_sent == []
+
+
 def test_a_witness_with_an_up_to_date_snapshot_is_not_sent_another():
     leader = host_with_snapshot()
     assert holds(leader, C, 12).snapshots_sent == [] and holds(leader, C, 40).snapshots_sent == []

@@ -70,7 +70,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
     @rule(share=st.floats(0, 1))
     def the_machine_applied(self, share):
         self.applied += round(share * (self.last_handed_out - self.applied))
-        self.apply_progress.on_applied(LogIndex(self.applied))
+        self.apply_progress.on_applied(LogIndex(self.applied), 0.0, 0.0)
 
     @rule(count=st.integers(15, 40))
     def play_goes_on(self, count):
@@ -88,7 +88,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         grown = self.applied - self.log.snapshot_index
         is_large = grown >= SMALL.snapshot_entries or (grown > 0 and self.bytes >= SMALL.snapshot_bytes)
         expected = is_large and durable >= self.applied and self.asked_at is None
-        assert self.apply_progress.begin_snapshot(LogIndex(durable)) == expected
+        assert self.apply_progress.begin_snapshot(LogIndex(durable), 0.0) == expected
         if expected:
             self.asked_at, self.bytes = self.applied, 0
 
@@ -98,7 +98,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         asked_at, self.asked_at = self.asked_at, None
         assert asked_at is not None
         base, snapshot = self.log.base_index, self.log.snapshot_index
-        upto = self.apply_progress.on_snapshot_stored(None if failed else meta(asked_at, 1))
+        upto = self.apply_progress.on_snapshot_stored(None if failed else meta(asked_at, 1), 0.0)
         if failed or asked_at <= snapshot:  # the second case means that a leader's snapshot superseded it
             assert upto is None and (self.log.base_index, self.log.snapshot_index) == (base, snapshot)
         else:
