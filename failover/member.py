@@ -303,7 +303,8 @@ class Member(Generic[View]):
 
         Call this on every member, and again whenever an argument changes. Calling it in every frame is harmless.
         The member that is the host then opens a code whenever the cluster has none: at first, and after a code has
-        expired, been used up, or been revoked by a removal. Each code admits 64 members and lasts a day.
+        expired, been used up, or been revoked by a removal. Each code admits 64 members and lasts a day. Until
+        then, it stays the same through crashes and host migrations, and even if every member closes and reopens.
 
         If the host cannot open a code, its own `invitation` has only a ticket, and states the `problem`.
 
@@ -354,7 +355,8 @@ class Member(Generic[View]):
 
         If this member is the host and has no open code of its own, this method closes the code in `invitation`.
 
-        A joiner first exchanges the code for a ticket. Joiners that already have their ticket can still join.
+        A joiner first exchanges the code for a ticket. Joiners that already have their ticket can still join,
+        unless the code came from `keep_invitation`, whose codes and tickets end together.
         """
         self._parts.short_codes.close()
 

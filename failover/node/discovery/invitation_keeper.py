@@ -6,6 +6,7 @@ import logging
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 from hashlib import blake2s
 
 import trio
@@ -24,21 +25,30 @@ from failover.state.log_records import OpenInvite
 log = logging.getLogger("failover")
 
 POLL_S = 0.25
+RESTORED_MIN_S = 60.0
+"""A code that would expire within this many seconds is replaced instead of restored."""
 
 
-def _kept_id(secret: bytes) -> bytes:
+def _kept_id(secret: bytes, *, is_listed: bool) -> bytes:
     """Return the id of an invite that a keeper opens. Only a holder of the secret can tell it from a random id."""
-    return blake2s(secret, digest_size=INVITE_ID_SIZE, person=b"kept").digest()
+    return blake2s(secret, digest_size=INVITE_ID_SIZE, person=b"listed" if is_listed else b"kept").digest()
+
+
+def _is_kept(invite: OpenInvite) -> bool:
+    return any(invite.invite == _kept_id(invite.secret, is_listed=each) for each in (False, True))
 
 
 @ki_protected
 class InvitationKeeper:
     """Implements `Member.short_code` and `Member.keep_invitation`.
 
-    An invite outlives its code and the member that opened it, so closing the invitation cannot rely on either. A
-    keeper therefore derives the ids of its invites from their secrets, by which any later host recognizes them in
-    the replicated state. Codes from `short_code` have random ids. Every member remembers those that it saw while
-    the invitation was open, and closes them itself. A code that is opened afterward is left alone.
+    An invite is replicated, but its code is only in memory, so a host that has just restarted may not know the
+    code. A keeper therefore derives the ids of its invites from their secrets, by which any later host recognizes
+    them in the replicated state. That host can then restore the code, or close the invite. To make sure that a
+    closed code is never restored, the host closes its invite too.
+
+    Codes from `short_code` have random ids. Every member remembers those that it saw while the invitation was
+    open, and closes them itself. A code that is opened afterward is left alone.
 
     Args:
         open_invite: `Invites.open`.
@@ -78,7 +88,8 @@ class InvitationKeeper:
         title = short_codes.check(uses, valid_s, listed)
         await short_codes.preload(self._context.surroundings)
         async with self._relay.reserve_slot() as secret:
-            text = await self._open_invite(uses, valid_s + INVITE_GRACE_S, secret, _kept_id if is_kept else None)
+            id_of = partial(_kept_id, is_listed=bool(title)) if is_kept else None
+            text = await self._open_invite(uses, valid_s + INVITE_GRACE_S, secret, id_of)
             self._context.lifecycle.check_open()
             ticket = Ticket.parse(text)
             try:
@@ -125,11 +136,28 @@ class InvitationKeeper:
         if not self._is_host():
             return
         if self.invitation is None:
-            await self.open_code(USES_MAX, CODE_MAX_S, self._title, is_kept=True)
+            await short_codes.preload(self._context.surroundings)
+            self._restore_code()
+            if self.invitation is None:
+                await self.open_code(USES_MAX, CODE_MAX_S, self._title, is_kept=True)
             self._remember_invites()
         # A code that was opened without a title is a secret, and stays unlisted.
         if self._codes.is_listable:
             self._codes.relist(None if self._is_hidden else self._title or None)
+        for invite in self._usable_invites():
+            if self._codes.is_closed(invite.invite) and _is_kept(invite):
+                await self._close_invite(invite.invite)
+
+    def _restore_code(self) -> None:
+        """Open the code of the newest kept invite again, unless it is about to expire."""
+        invite = next(filter(_is_kept, reversed(self._usable_invites())), None)
+        if invite is None:
+            return
+        valid_s = invite.expires_at - INVITE_GRACE_S - self._context.surroundings.unix_time()
+        if valid_s > RESTORED_MIN_S:
+            is_listed = invite.invite == _kept_id(invite.secret, is_listed=True)
+            with suppress(PortInUse, Unreachable):  # `open_code` then reports the problem
+                self._codes.restore(invite, min(valid_s, CODE_MAX_S), is_listed=is_listed)
 
     def _remember_invites(self) -> None:
         """Add the invites that have an open code, and forget those that have been closed or used up."""
@@ -148,9 +176,7 @@ class InvitationKeeper:
     async def _close(self) -> None:
         # Another member may learn late that the invitation is open again, and would then close the new invite.
         if self._is_host():
-            self._kept.update(
-                each.invite for each in self._usable_invites() if each.invite == _kept_id(each.secret)
-            )
+            self._kept.update(each.invite for each in self._usable_invites() if _is_kept(each))
         self._close_codes()
         for invite in sorted(self._kept):
             await self._close_invite(invite)

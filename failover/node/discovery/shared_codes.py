@@ -28,7 +28,7 @@ import trio
 from failover.encoding.bounds import INT_MAX
 from failover.encoding.displayed_text import displayed_title
 from failover.errors import PortInUse, Unreachable, UsageError
-from failover.ids import MemberId, mutable
+from failover.ids import MEMBER_ID_SIZE, MemberId, mutable
 from failover.messages import CodeRole, ShortCodeState
 from failover.net.addresses import Address, kind_of
 from failover.net.lan import short_code_text
@@ -57,6 +57,10 @@ REPEAT_S = 2.0
 RETRY_S = 5.0
 """How long a member that could not open its sockets leaves a code to the other members, in seconds."""
 CODES_MAX = 2 * INVITES_MAX
+UNKNOWN_OPENER = MemberId(bytes(MEMBER_ID_SIZE))
+"""The opener of a restored code, until a member that remembers the real one sends its copy."""
+UNKNOWN_TITLE = "?"
+"""The hidden title of a restored code that may be listed. An empty title would mark the code as secret."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -192,6 +196,22 @@ class SharedCodes:
                 self._close(previous)
         self._own = None
         code = _Code(ticket.invite_id, self._me, uses, self._clock() + valid_s, title)
+        self._activate(code, ticket)
+        self._own = code
+        return _code_of(ticket)
+
+    def restore(self, invite: OpenInvite, valid_s: float, *, is_listed: bool) -> None:
+        """Open and serve the code of an existing invite, unless this member already has a copy of that code.
+
+        If other members remember the code, their copies are merged with this one as usual. A listed code stays
+        hidden until the next `relist`. Raises the same errors as `open`.
+        """
+        if invite.invite not in self._codes:
+            title, valid_until = UNKNOWN_TITLE if is_listed else "", self._clock() + valid_s
+            code = _Code(invite.invite, UNKNOWN_OPENER, invite.uses, valid_until, title, is_hidden=is_listed)
+            self._activate(code, self._ticket(invite))
+
+    def _activate(self, code: _Code, ticket: Ticket) -> None:
         try:
             self._start_serving(code, ticket)
         except (PortInUse, Unreachable) as error:
@@ -199,11 +219,13 @@ class SharedCodes:
                 raise
             log.info("the short code works only through the relay, not on the LAN: %s", error)
             code.vacant_at = self._clock() + RETRY_S
-        self._own = code
         self._add(code)
         self._announce(code)
         self.refresh_invitation()
-        return _code_of(ticket)
+
+    def is_closed(self, invite: bytes) -> bool:
+        """Return whether this member knows that an invite's code was closed."""
+        return invite in self._codes and self._codes[invite].is_closed
 
     def relist(self, title: str | None) -> None:
         """Change a listed code's title, or hide its listing if `title` is None. See `Member.relist`."""
@@ -343,6 +365,8 @@ class SharedCodes:
                 # This member opened the code before it restarted. A code that it has opened since replaces it.
                 code.is_closed = self._own is not None
                 self._own = self._own or code
+        if code.opener == UNKNOWN_OPENER:
+            code.opener = state.opener  # all members must agree on the opener, which decides which server yields
         before = code.listing, code.uses, code.is_closed
         theirs = (state.revision, title, state.is_hidden), state.uses, state.is_closed
         code.revision, code.title, code.is_hidden = max(code.listing, theirs[0])

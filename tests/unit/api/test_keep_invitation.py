@@ -5,8 +5,9 @@ import trio
 
 import failover
 from failover.node.discovery.shared_codes import SharedCodes
+from failover.node.discovery.short_codes import CODE_MAX_S
 from tests.unit.support.memory_lan import listed
-from tests.unit.support.world import crash, host_of, until
+from tests.unit.support.world import crash, host_of, until, virtual_wall_clock
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.usefixtures("lan")]
 
@@ -30,6 +31,57 @@ async def test_one_code_survives_a_host_crash_and_the_new_host_updates_its_listi
     await keep(others, listed="2 of 4")
     assert await keep(others) == code and await listed(lan) == []
     await world.open(ticket=code)
+
+
+@pytest.mark.parametrize("title", ["", "Cards"])
+async def test_a_host_that_has_just_restarted_keeps_the_code(world, lan, title):
+    storage = failover.MemoryStorage()
+    host = await world.open(storage=storage, create=True)
+    other = await world.open(ticket=await host.member.invite())
+    code = await keep([host, other], listed=title)
+    world.air.lose(host.address)
+    with trio.move_on_after(0.1):
+        await host.member.request(b"with the longer log, only this member can win the next election")
+    await crash(world, host)
+    await trio.sleep(3)
+    host = await world.open(storage=storage, at=host.address)
+    assert await keep([host, other], listed=title) == code and host.member.is_host
+    assert sum(end.is_open and end.hears_calls for end in lan.ends.values()) == 1
+    assert await listed(lan) == ([(title, code)] if title else [])
+    await world.open(ticket=code)
+
+
+async def reopened(world, player, storage, after_s=0):
+    """Close the only member of a cluster, and open it again `after_s` seconds later by the wall clock."""
+    await player.close()
+    return await world.open(storage=storage, at=player.address, unix_time=lambda: virtual_wall_clock() + after_s)
+
+
+@pytest.mark.parametrize("title", ["", "Cards"])
+async def test_a_code_outlives_a_restart_of_the_whole_cluster_until_it_expires(world, lan, title):
+    storage = failover.MemoryStorage()
+    host = await world.open(storage=storage, create=True)
+    code = await keep([host], listed=title)
+    host = await reopened(world, host, storage, after_s=CODE_MAX_S - 100)
+    assert await keep([host]) == code and await listed(lan) == []
+    assert await keep([host], listed="Again") == code
+    assert await listed(lan) == ([("Again", code)] if title else [])
+    await trio.sleep(90)
+    assert await keep([host]) not in (code, None)
+
+
+@pytest.mark.parametrize("how", ["close_short_code", "short_code", "expiry"])
+async def test_a_code_that_has_ended_is_not_restored(world, how):
+    storage = failover.MemoryStorage()
+    host = await world.open(storage=storage, create=True)
+    code = await keep([host])
+    if how == "close_short_code":
+        host.member.close_short_code()
+    elif how == "short_code":
+        await host.member.short_code()
+    await trio.sleep(1)
+    host = await reopened(world, host, storage, after_s=CODE_MAX_S if how == "expiry" else 0)
+    assert await keep([host]) not in (code, None)
 
 
 async def test_a_secret_code_is_never_listed(world, lan):
