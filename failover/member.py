@@ -281,8 +281,8 @@ class Member(Generic[View]):
         uses, lifetime and listing. Every member can read the newest code from `invitation`.
 
         While the code is open, one member responds to unauthenticated queries on the LAN. Any computer there can
-        therefore find out that a code is open. Such computers can also try to guess the code, but only once every
-        five seconds. Through a relay, the same limit applies to each member.
+        therefore find out that a code is open. Such computers can also try to guess the code, but after 64
+        wrong guesses only once every five seconds. Through a relay, the same limit applies to each member.
 
         Args:
             uses: How many members may join with the code, from 1 to 64.

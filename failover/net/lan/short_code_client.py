@@ -24,6 +24,7 @@ from failover.net.lan.short_code_exchange import (
     OPEN,
     SEEK,
     TICKET,
+    WRONG,
     Entropy,
     Transmit,
     confirmation,
@@ -33,19 +34,28 @@ from failover.net.lan.short_code_exchange import (
     split_untrusted,
 )
 
+SEARCH_S = 2.7
+"""How long the client searches if no server has answered, or if all servers have rejected the code, in seconds.
+
+Even then, the right server may be missing only because of packet loss, or because it has just crashed. This time
+is long enough for another member to take the code over (see `node.discovery.shared_codes`).
+"""
 SEARCH_TIMEOUT_S = 12.0
-"""How long the client tries to exchange a code for a ticket, in seconds.
+"""How long the client tries while an exchange is unfinished, in seconds.
 
-Whenever any client sends a wrong code, the server stops checking codes for 5 seconds. This timeout is long enough
-to wait through two of those pauses.
+After too many wrong codes, a server checks only one code every 5 seconds. This timeout is long enough to wait
+through two of those pauses. A server with an older library pauses after every wrong code, and sends no rejection.
 """
-QUERY_SCHEDULE_S = (0.0, 0.2, 0.5, 1.0, 2.0, 4.0, 7.0)
-"""When discovery queries are sent, in seconds from the start of the search.
-
-There are several because broadcasts are often lost, especially on Wi-Fi.
-"""
+QUERY_INTERVAL_S = 0.25
+"""The interval between discovery queries. It is short because broadcasts are often lost, especially on Wi-Fi."""
 RETRANSMIT_INTERVAL_S = 0.3
-TRIALS_MAX = 8
+TRIALS_MAX = 32
+DUPLICATE_DELAY_S = 1.0
+"""How long the client skips a server that has the same port as one on loopback, in seconds.
+
+A game on this computer answers on every interface, and each exchange costs about 10 ms of CPU time on each side.
+The other address is still tried later, because it could belong to another computer.
+"""
 
 
 @dataclass(slots=True)
@@ -60,6 +70,7 @@ class _Trial:
     This is the OPEN datagram at first, and the CONFIRM datagram once the server has answered the OPEN.
     """
     retransmit_at: float
+    """When to send `request` again, or `INFINITE` once the server has rejected the code."""
     key: bytes | None = None
 
 
@@ -72,10 +83,18 @@ class CodeClient:
         transmit: Sends a datagram.
         call: Broadcasts a datagram to the LAN.
         now: The start time of the search.
+        search_s: How long to search while no exchange is unfinished.
     """
 
     def __init__(
-        self, *, code: str, entropy: Entropy, transmit: Transmit, call: Callable[[bytes], None], now: float
+        self,
+        *,
+        code: str,
+        entropy: Entropy,
+        transmit: Transmit,
+        call: Callable[[bytes], None],
+        now: float,
+        search_s: float = SEARCH_S,
     ) -> None:
         self.counters: Counter[str] = Counter()
         self.ticket: str | None = None
@@ -85,9 +104,9 @@ class CodeClient:
         self._entropy = entropy
         self._transmit = transmit
         self._broadcast = call
-        self._began = now
+        self._began = self._query_at = now
+        self._search_s = search_s
         self._nonce = entropy(NONCE_SIZE)
-        self._query_times = [now + after for after in QUERY_SCHEDULE_S]
         self._trials: dict[Address, _Trial] = {}
 
     def __repr__(self) -> str:
@@ -100,19 +119,20 @@ class CodeClient:
 
     @property
     def over_at(self) -> float:
-        """When the search times out."""
-        return self._began + SEARCH_TIMEOUT_S
+        """When the search times out. The time changes as exchanges begin and end."""
+        is_waiting = any(trial.retransmit_at < INFINITE for trial in self._trials.values())
+        return self._began + (SEARCH_TIMEOUT_S if is_waiting else self._search_s)
 
     @property
     def deadline(self) -> float:
         """The time at which `tick` must next be called."""
         again = min((trial.retransmit_at for trial in self._trials.values()), default=INFINITE)
-        return min(again, self._query_times[0] if self._query_times else INFINITE, self.over_at)
+        return min(again, self._query_at, self.over_at)
 
     def tick(self, now: float) -> None:
         """Send the discovery query and retransmit unanswered requests, if they are due."""
-        if self._query_times and now >= self._query_times[0]:
-            self._query_times = [at for at in self._query_times if at > now]
+        if now >= self._query_at:
+            self._query_at = now + QUERY_INTERVAL_S
             self._broadcast(datagram(SEEK, self._nonce, b""))
         for server, trial in self._trials.items():
             if now >= trial.retransmit_at:
@@ -125,7 +145,8 @@ class CodeClient:
             kind, nonce, body = split_untrusted(data)
             trial = self._trials.get(source)
             if kind == HERE and nonce == self._nonce:
-                if trial is None:  # ignore repeated HERE replies from the same server
+                is_duplicate = Address("127.0.0.1", source.port) in self._trials
+                if trial is None and not (is_duplicate and now < self._began + DUPLICATE_DELAY_S):
                     self._on_here(body, source, now)
             elif trial is None or nonce != trial.nonce:
                 raise MalformedBytes("not for this seeker")
@@ -133,6 +154,10 @@ class CodeClient:
                 self._on_answer(trial, body, source, now)
             elif kind == TICKET and trial.key is not None:
                 self.ticket, self.server = open_untrusted(trial.key, nonce, body), source
+            elif kind == WRONG and trial.key is not None:
+                # A rejection cannot be authenticated, because the two sides share no key. A forged one ends only
+                # this exchange's retransmissions, and the ticket is still accepted if it arrives.
+                trial.retransmit_at = INFINITE
             else:
                 raise MalformedBytes("out of turn")
         except MalformedBytes as error:

@@ -8,13 +8,13 @@ The *server* is the member that serves the code, and the *client* is the joiner 
        | --- OPEN cookie, X* -----> |   unicast, with a new nonce that other servers do not know
        | <-- ANSWER Y* ------------ |   X* and Y* are the SPAKE2 messages, which yield a shared key
        | --- CONFIRM mac ---------> |   proves that the client has the code
-       | <-- TICKET --------------- |   encrypted with the shared key
+       | <-- TICKET or WRONG ------ |   the ticket is encrypted with the shared key
 
 With a PAKE, an eavesdropper cannot test guesses of the code offline. An active attacker can test only one guess
 per exchange, and both sides limit the number of exchanges:
 
-- After a wrong CONFIRM, the server sends no reply and stops checking codes for 5 seconds.
-- A client starts at most 8 exchanges, because each exchange lets a fake server test one guess.
+- The server checks 64 wrong codes without delay, and after that one every 5 seconds.
+- A client starts at most 32 exchanges, because each exchange lets a fake server test one guess.
 
 No reply is larger than its request, so a server cannot be used to amplify a flood. The sockets reach only the LAN
 (see `lan_sockets`).
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
 MAGIC = b"foc\x01"
 """The prefix of every datagram. Its last byte is the protocol version."""
-SEEK, HERE, OPEN, ANSWER, CONFIRM, TICKET, LIST, LISTED, MATCHED = range(1, 10)
+SEEK, HERE, OPEN, ANSWER, CONFIRM, TICKET, LIST, LISTED, MATCHED, WRONG = range(1, 11)
 SIZES = {
     SEEK: 64,
     HERE: 40,
@@ -58,6 +58,7 @@ SIZES = {
     LIST: 136,
     LISTED: 136,
     MATCHED: 136,
+    WRONG: 24,
 }
 """The exact size of each kind of datagram, in bytes.
 
@@ -77,6 +78,7 @@ _CONTENT = {
     OPEN: COOKIE_SIZE + ELEMENT_SIZE,
     ANSWER: ELEMENT_SIZE,
     CONFIRM: MAC_SIZE,
+    WRONG: 0,
     LIST: 0,
     LISTED: _CODE_SIZE + 1 + TITLE_SIZE_MAX,
     MATCHED: _CODE_SIZE + 1 + TITLE_SIZE_MAX,

@@ -30,6 +30,7 @@ from failover.net.lan.short_code_exchange import (
     OPEN,
     SEEK,
     TICKET,
+    WRONG,
     Entropy,
     Transmit,
     confirmation,
@@ -42,24 +43,25 @@ from failover.net.lan.short_code_exchange import (
 )
 from failover.net.rate_limit import TokenBucket
 
-GUESS_INTERVAL_S = 5.0
-"""How long the server stops checking codes after a wrong guess, in seconds.
+GUESS_BURST, GUESS_INTERVAL_S = 64, 5.0
+"""The server checks this many wrong codes without delay, and regains one check per interval.
 
-In ten minutes, an attacker can therefore try only 120 of the 2^40 possible codes.
+In ten minutes, an attacker can therefore try only 184 of the 2^40 possible codes. The burst is for honest joiners,
+each of which tries its code on every game on the LAN.
 """
-EXCHANGES_MAX = 8
-EXCHANGES_PER_SOURCE_MAX = 2
+EXCHANGES_MAX, EXCHANGES_PER_SOURCE_MAX = 64, 16
+"""The limits on unfinished exchanges. A joiner abandons its other exchanges as soon as one game accepts it."""
 EXCHANGE_S = 20.0
 """How long the server keeps the state of a key exchange with a client, in seconds."""
 SOURCES_MAX = 64
-HERE_RATE, HERE_BURST = 50.0, 50.0
+HERE_RATE, HERE_BURST = 200.0, 200.0
 LISTED_RATE, LISTED_BURST = 50.0, 50.0
 """The rate limit on replies to LIST queries, which ask for the open games.
 
 Game menus send LIST queries repeatedly. These queries have their own limit, so that they cannot crowd out the
 queries of a player who is joining with a code.
 """
-OPEN_RATE, OPEN_BURST = 4.0, 8.0
+OPEN_RATE, OPEN_BURST = 4.0, 32.0
 """The rate limit on new key exchanges. Each costs the server about 3 ms of elliptic-curve arithmetic."""
 COOKIE_S = 10.0
 
@@ -77,10 +79,10 @@ class _Exchange:
     """The MAC with which the client proves that it knows the code, or None until the MAC has arrived.
 
     The MAC is stored because the server cannot always verify it at once. The server pauses all verification
-    whenever a client sends a wrong code.
+    after too many wrong codes.
     """
-    sealed: bytes | None = None
-    """The TICKET datagram for this client, or None until the client's code has been verified.
+    result: bytes | None = None
+    """The TICKET or WRONG datagram for this client, or None until the client's code has been checked.
 
     The server sends the datagram again whenever the client repeats its CONFIRM.
     """
@@ -136,6 +138,7 @@ class CodeServer:
         self._open_limit: TokenBucket | None = None
         self._list_limit: TokenBucket | None = None
         self._verify_at = -INFINITE
+        """The earliest time for the next check. Each wrong code moves it by `GUESS_INTERVAL_S`."""
 
     def __repr__(self) -> str:
         return f"CodeServer(uses={self.uses})"
@@ -204,7 +207,7 @@ class CodeServer:
             self._transmit(answer, source)
 
     def _has_room(self, source: Address, now: float) -> bool:
-        in_progress = [each.source.ip for each in self._exchanges.values() if each.sealed is None]
+        in_progress = [each.source.ip for each in self._exchanges.values() if each.result is None]
         self._open_limit = self._open_limit or TokenBucket(OPEN_RATE, OPEN_BURST, now)
         if len(in_progress) >= EXCHANGES_MAX or in_progress.count(source.ip) >= EXCHANGES_PER_SOURCE_MAX:
             self._drop("open: too many exchanges")
@@ -218,8 +221,8 @@ class CodeServer:
         exchange = self._exchanges.get(nonce)
         if exchange is None or exchange.source != source:
             self._drop("confirm: unknown exchange")
-        elif exchange.sealed is not None:
-            self._transmit(exchange.sealed, source)
+        elif exchange.result is not None:
+            self._transmit(exchange.result, source)
         elif exchange.confirmation is not None:
             self._drop("confirm: waits already")
         else:
@@ -229,7 +232,7 @@ class CodeServer:
     # Verifying codes.
 
     def tick(self, now: float) -> None:
-        """Check the codes of the waiting clients, unless the server is still pausing after a wrong guess."""
+        """Check the codes of the waiting clients, unless the server is pausing after too many wrong guesses."""
         self._forget_old(now)
         if now < self._verify_at or not self._is_open(now):
             return
@@ -238,19 +241,20 @@ class CodeServer:
         waiting = [
             (self._failures[each.source.ip], each.began, nonce)
             for nonce, each in self._exchanges.items()
-            if each.confirmation is not None and each.sealed is None
+            if each.confirmation is not None and each.result is None
         ]
         for _, _, nonce in sorted(waiting):
             if not self._verify(nonce):
-                self._verify_at = now + GUESS_INTERVAL_S
-                return
-            if not self.uses:
+                self._verify_at = (
+                    max(self._verify_at, now - (GUESS_BURST - 1) * GUESS_INTERVAL_S) + GUESS_INTERVAL_S
+                )
+            if now < self._verify_at or not self.uses:
                 return
 
     def _verify(self, nonce: bytes) -> bool:
         """Verify a client's proof that it knows the code, and return whether the proof is valid.
 
-        If the proof is valid, also send the ticket to the client.
+        The client is sent either the ticket or a rejection.
         """
         exchange = self._exchanges[nonce]
         assert exchange.confirmation is not None
@@ -260,14 +264,15 @@ class CodeServer:
         except MalformedBytes:
             is_right = False
         if not is_right:
-            del self._exchanges[nonce]
+            exchange.result = datagram(WRONG, nonce, b"")
+            self._transmit(exchange.result, exchange.source)
             self._fail(exchange)
             self._drop("confirm: wrong code")
             self._on_wrong_code(exchange.source)
             return False
         self.uses -= 1
-        exchange.sealed = datagram(TICKET, nonce, seal(key, nonce, self.ticket))
-        self._transmit(exchange.sealed, exchange.source)
+        exchange.result = datagram(TICKET, nonce, seal(key, nonce, self.ticket))
+        self._transmit(exchange.result, exchange.source)
         return True
 
     def _fail(self, exchange: _Exchange) -> None:
@@ -278,18 +283,18 @@ class CodeServer:
     @property
     def deadline(self) -> float:
         """The time at which `tick` must next be called."""
-        waits = any(each.confirmation is not None and each.sealed is None for each in self._exchanges.values())
+        waits = any(each.confirmation is not None and each.result is None for each in self._exchanges.values())
         return min(self._verify_at if waits and self.uses else INFINITE, self.over_at)
 
     @property
     def over_at(self) -> float:
         """The time at which the server can be discarded.
 
-        Two conditions must hold by then. First, the code has expired or has no uses left. Second, every successful
-        exchange has expired, so the server no longer has to retransmit a lost ticket.
+        Two conditions must hold by then. First, the code has expired or has no uses left. Second, every finished
+        exchange has expired, so the server no longer has to retransmit a lost result.
         """
-        sealed = (each.began + EXCHANGE_S for each in self._exchanges.values() if each.sealed is not None)
-        last = max(sealed, default=-INFINITE)
+        finished = (each.began + EXCHANGE_S for each in self._exchanges.values() if each.result is not None)
+        last = max(finished, default=-INFINITE)
         return max(last, self.valid_until if self.uses else -INFINITE)
 
     def is_over(self, now: float) -> bool:
@@ -307,7 +312,7 @@ class CodeServer:
         for nonce, exchange in list(self._exchanges.items()):
             if now >= exchange.began + EXCHANGE_S:
                 del self._exchanges[nonce]
-                if exchange.sealed is None:
+                if exchange.result is None:
                     self._fail(exchange)
 
     def _cookie(self, source: Address, now: float) -> bytes:

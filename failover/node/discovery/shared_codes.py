@@ -48,8 +48,11 @@ log = logging.getLogger("failover")
 
 TICK_S = 0.25
 ANNOUNCE_INTERVAL_S = 0.5
-SILENCE_S = 2.0
-"""The best-ranked member takes over a code after this many seconds without an announcement."""
+SILENCE_S = 1.5
+"""The best-ranked member takes over a code after this many seconds without an announcement.
+
+The takeover must happen well within a joiner's search (`short_code_client.SEARCH_S`).
+"""
 STAGGER_S = 0.5
 """How much longer each member waits before a takeover than the member ranked before it, in seconds."""
 REPEAT_S = 2.0

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import importlib
 import logging
-import math
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from functools import cache
@@ -125,8 +124,9 @@ async def ticket_by_code(
     Raises:
         BadTicket: `code` is not a well-formed short code.
         BadAddress: `relay` is not a valid name.
-        Unreachable: no game accepted the code within 12 seconds. On a LAN, a stateful firewall on this computer
-            can cause this by dropping the reply to the discovery query; a ticket works despite such a firewall.
+        Unreachable: no game accepted the code. On a LAN, this takes 3 seconds, or 12 if a game responds but does
+            not finish the exchange. A stateful firewall on this computer can cause the error by dropping the reply
+            to the discovery query; a ticket works despite such a firewall.
 
     Cancellation releases all resources, but may still consume one use of the code.
     """
@@ -194,22 +194,23 @@ async def _ticket_from_anywhere(
     return ticket
 
 
-async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_s: float = math.inf) -> str:
-    """Look up a code on the LAN. Give up after `search_s` seconds if no game there has offered any code."""
-    from failover.net.lan.short_code_client import CodeClient  # noqa: PLC0415
+async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_s: float | None = None) -> str:
+    """Look up a code on the LAN. `search_s` replaces the usual time after which the search gives up."""
+    from failover.net.lan.short_code_client import SEARCH_S, CodeClient  # noqa: PLC0415
 
     rendezvous = world.open_rendezvous(bind, hears_calls=False)
     seeker = CodeClient(
-        code=letters, entropy=world.entropy, transmit=rendezvous.send, call=rendezvous.call, now=world.clock()
+        code=letters,
+        entropy=world.entropy,
+        transmit=rendezvous.send,
+        call=rendezvous.call,
+        now=world.clock(),
+        search_s=search_s or SEARCH_S,
     )
-    search_until = world.clock() + search_s
     try:
-        while seeker.ticket is None and world.clock() < seeker.over_at:
-            if not seeker.server_count and world.clock() >= search_until - CLOCK_SLACK_S:
-                break
+        while seeker.ticket is None and world.clock() < seeker.over_at - CLOCK_SLACK_S:
             seeker.tick(world.clock())
-            deadline = seeker.deadline if seeker.server_count else min(seeker.deadline, search_until)
-            with trio.move_on_after(max(0.0, deadline - world.clock())):
+            with trio.move_on_after(max(CLOCK_SLACK_S, seeker.deadline - world.clock())):
                 await rendezvous.wait_readable()
             while seeker.ticket is None and (datagram := rendezvous.receive_nowait()) is not None:
                 seeker.datagram_received(*datagram, world.clock())

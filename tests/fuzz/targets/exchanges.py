@@ -11,7 +11,7 @@ from failover.net import addresses
 from failover.net.addresses import Address
 from failover.net.lan import announcements as discovery
 from failover.net.lan import short_code_exchange, short_code_server, short_code_text
-from failover.net.lan.short_code_client import TRIALS_MAX, CodeClient
+from failover.net.lan.short_code_client import QUERY_INTERVAL_S, TRIALS_MAX, CodeClient
 from failover.net.lan.short_code_exchange import (
     ANSWER,
     CONFIRM,
@@ -23,6 +23,7 @@ from failover.net.lan.short_code_exchange import (
     SIZES,
     TICKET,
     TITLE_SIZE_MAX,
+    WRONG,
     datagram,
     listing,
     split_untrusted,
@@ -108,7 +109,7 @@ def check_giver(side: CodeServer, line: RecordedTraffic) -> None:
 
 
 def seeker(data: bytes) -> None:
-    """Fuzz the short code client. It must try at most 8 servers, and accept no ticket without the right code."""
+    """Fuzz the short code client. It must try at most 32 servers, and accept no ticket without the right code."""
     feed, line, now, calls = Feed(data), RecordedTraffic(), NOW, []
     dice = random.Random(2)
     side = CodeClient(code=CODE, entropy=dice.randbytes, transmit=line.transmit, call=calls.append, now=now)
@@ -129,14 +130,14 @@ def seeker(data: bytes) -> None:
         elif what == 1:
             side.datagram_received(feed.piece(1_300), source, now)
         else:
-            kind, body = feed.choice((HERE, ANSWER, TICKET)), feed.piece()
+            kind, body = feed.choice((HERE, ANSWER, TICKET, WRONG)), feed.piece()
             trial = side._trials.get(source)
             nonce = side._nonce if kind == HERE or trial is None else trial.nonce
             side.datagram_received(formed(kind, nonce, body), source, now)
         assert side.server_count <= TRIALS_MAX and len(side.counters) <= COUNTERS_MAX
         assert side.ticket is None
         assert {target for _, target in line.sent} <= set(PLACES)
-        assert len(calls) <= 7
+        assert len(calls) <= 1 + (now - NOW) / QUERY_INTERVAL_S
 
 
 def lister(data: bytes) -> None:

@@ -10,11 +10,11 @@ import trio
 import failover
 from failover.messages import CodeRole, ShortCodeState
 from failover.net.addresses import Address
-from failover.net.lan.short_code_client import SEARCH_TIMEOUT_S
+from failover.net.lan.short_code_client import SEARCH_S, SEARCH_TIMEOUT_S
 from failover.net.lan.short_code_server import GUESS_INTERVAL_S
 from failover.net.peers import Peers
 from failover.net.tickets import Ticket
-from failover.node.discovery.shared_codes import CODES_MAX
+from failover.node.discovery.shared_codes import CODES_MAX, STAGGER_S
 from tests.support.tiers import slow
 from tests.unit.support.memory_lan import MemoryLan, listed
 from tests.unit.support.world import Ledger, Player, crash, host_of, in_virtual_time, move, until
@@ -58,6 +58,19 @@ async def test_a_code_and_its_listing_outlive_the_member_that_opened_them(world,
     assert listeners(lan) == 1
 
 
+@pytest.mark.parametrize("delay_s", [0.0, *slow(0.1, 0.2, 0.3, 0.4)])
+async def test_a_search_that_starts_as_the_host_crashes_outlasts_the_takeover(world, delay_s):
+    other_game = await world.open(create=True)
+    await other_game.member.short_code()
+    players = await world.cluster(3)
+    code = await players[0].member.short_code()
+    await trio.sleep(2 + delay_s)
+    await crash(world, players[0])
+    began = trio.current_time()
+    await redeem(code)
+    assert trio.current_time() - began <= SEARCH_S - STAGGER_S, "the second in rank must be in time too"
+
+
 async def test_an_orderly_close_passes_the_code_on_without_a_timeout(world, lan):
     ada, *others = await world.cluster(3)
     await ada.member.short_code()
@@ -94,7 +107,8 @@ async def test_a_code_that_was_taken_over_expires_on_time(world, lan):
 
 
 @pytest.mark.slow
-async def test_the_guess_limit_holds_for_the_whole_cluster(world):
+async def test_the_guess_limit_holds_for_the_whole_cluster(world, monkeypatch):
+    monkeypatch.setattr("failover.net.lan.short_code_server.GUESS_BURST", 1)
     ada, *others = await world.cluster(5)
     code = await ada.member.short_code()
     await shared(others, code)

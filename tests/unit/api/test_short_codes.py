@@ -94,7 +94,7 @@ async def test_a_wrong_short_code_raises_a_clear_error(lan):
         ada = await world.open(found=True)
         code = await ada.member.short_code()
         other = ("0" if code[0] != "0" else "1") + code[1:]
-        with pytest.raises(failover.Unreachable, match="a different short code is open"):
+        with trio.fail_after(3), pytest.raises(failover.Unreachable, match="a different short code is open"):
             await world.open(ticket=other)
         with pytest.raises(failover.BadTicket, match="8 letters and digits"):
             await world.open(ticket="K7QF-3MD")

@@ -11,10 +11,22 @@ from collections import Counter
 import pytest
 
 from failover.net.addresses import Address
-from failover.net.lan import short_code_client, short_code_exchange, short_code_server
-from failover.net.lan.short_code_client import SEARCH_TIMEOUT_S, TRIALS_MAX
-from failover.net.lan.short_code_exchange import CONFIRM, HERE, LIST, LISTED, MATCHED, OPEN, SEEK, SIZES, datagram
-from failover.net.lan.short_code_server import EXCHANGES_MAX, GUESS_INTERVAL_S, CodeServer
+from failover.net.lan import short_code_exchange, short_code_server
+from failover.net.lan.short_code_client import SEARCH_S, SEARCH_TIMEOUT_S, TRIALS_MAX
+from failover.net.lan.short_code_exchange import (
+    CONFIRM,
+    HERE,
+    LIST,
+    LISTED,
+    MATCHED,
+    OPEN,
+    SEEK,
+    SIZES,
+    WRONG,
+    datagram,
+)
+from failover.net.lan.short_code_server import EXCHANGES_MAX, GUESS_BURST, GUESS_INTERVAL_S, CodeServer
+from tests.support.tiers import slow
 from tests.unit.net.support.short_code_world import CODE, TICKET, CodeLan
 
 STRANGER = Address("192.168.1.66", 6666)
@@ -48,14 +60,47 @@ def test_duplicated_datagrams_consume_only_one_use():
     assert seeker.ticket == TICKET + "1" and giver.uses == 1
 
 
-def test_a_wrong_code_gets_no_ticket_and_no_error_reply():
+@pytest.mark.parametrize("lost", [0, 3])
+def test_a_wrong_code_is_rejected_within_three_seconds_and_counts_as_one_guess(lost):
     lan = CodeLan()
+    lan.meddle = lambda data, source, target: [] if data[4] == WRONG and len(sent(lan, WRONG)) <= lost else [data]
     giver, seeker = lan.giver(), lan.seeker(code="K7QF-3MDB")
-    lan.run(SEARCH_TIMEOUT_S + 1)
+    lan.run(3)
+    assert seeker.over_at < lan.now
     assert seeker.ticket is None and seeker.server_count == 1
     assert giver.uses == 1 and giver.counters["code: confirm: wrong code"] == 1
     assert not sent(lan, short_code_exchange.TICKET)
-    assert len(sent(lan, CONFIRM)) > 3, "the client must have retransmitted"
+    assert len(sent(lan, CONFIRM)) == lost + 1
+
+
+def test_a_client_waits_for_an_older_server_that_sends_no_rejection():
+    lan = CodeLan()
+    lan.meddle = lambda data, source, target: [] if data[4] == WRONG else [data]
+    lan.giver()
+    began, seeker = lan.now, lan.seeker(code="K7QF-3MDB")
+    lan.run(3)
+    assert seeker.over_at == began + SEARCH_TIMEOUT_S > began + 2 * GUESS_INTERVAL_S
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("computers", [1, 15])
+def test_five_games_that_are_joined_at_once_do_not_slow_each_other(computers):
+    lan = CodeLan()
+    for game in range(5):
+        lan.giver(game, code=f"0000-000{game}", uses=3)
+    seekers = [lan.seeker(20 + n % computers, code=f"0000-000{n % 5}", port=5000 + n) for n in range(15)]
+    lan.run(0.05)
+    assert [seeker.ticket for seeker in seekers] == [f"{TICKET}{n % 5}" for n in range(15)]
+
+
+@pytest.mark.parametrize("seed", [0, *slow(*range(1, 20))])
+def test_rejections_by_other_games_do_not_end_the_search_on_a_lossy_network(seed):
+    lan = CodeLan(seed, loss=0.3)
+    lan.giver(2, code="0000-0000")
+    lan.giver()
+    seeker = lan.seeker()
+    lan.run(SEARCH_TIMEOUT_S)
+    assert seeker.ticket == TICKET + "1"
 
 
 def test_a_code_still_works_after_a_wrong_guess():
@@ -70,13 +115,20 @@ def test_a_code_still_works_after_a_wrong_guess():
 
 
 @pytest.mark.slow
-def test_only_one_wrong_guess_is_checked_every_five_seconds():
+def test_after_a_burst_only_one_wrong_guess_is_checked_every_five_seconds():
     lan = CodeLan()
-    giver = lan.giver()
-    for number in range(20, 60):
+    giver = lan.giver(valid_s=9_000)
+    lan.run(3_600)  # an idle server must not save up more than the burst
+    for number in range(20, 120):
         lan.seeker(number, code="0000-0000")
-        lan.run(0.5)
-    assert 20 / GUESS_INTERVAL_S <= giver.counters["code: confirm: wrong code"] <= 20 / GUESS_INTERVAL_S + 1
+        lan.run(0.25)
+    assert giver.counters["code: confirm: wrong code"] == GUESS_BURST + 25 // GUESS_INTERVAL_S - 1
+
+
+@pytest.fixture
+def no_burst(monkeypatch):
+    """Make the first wrong guess start a pause, as if the burst had been spent."""
+    monkeypatch.setattr(short_code_server, "GUESS_BURST", 1)
 
 
 def test_right_codes_do_not_wait_for_each_other():
@@ -88,10 +140,10 @@ def test_right_codes_do_not_wait_for_each_other():
 
 
 @pytest.mark.slow
-def test_a_persistent_guesser_does_not_lock_out_other_clients():
+def test_a_persistent_guesser_does_not_lock_out_other_clients(no_burst):
     lan = CodeLan()
     giver = lan.giver()
-    for port in range(5000, 5040):  # one computer that always has two guesses queued
+    for port in range(5000, 5040):  # one computer that always has guesses queued
         lan.seeker(66, code="0000-0000", port=port)
         lan.run(1.0)
     assert giver.counters["code: confirm: wrong code"] >= 8
@@ -137,6 +189,8 @@ def test_the_code_selects_among_several_games_on_one_lan():
 def test_no_reply_is_larger_than_its_request():
     lan = CodeLan()
     lan.giver(title="Ada", uses=2, application_id="cards")
+    lan.seeker(8, code="0000-0000")
+    lan.run(3)
     lan.seeker()
     lan.run(1)
     lan.call(datagram(LIST, bytes(16), b""), Address("192.168.1.31", 6000))  # from an older client
@@ -155,7 +209,7 @@ def test_no_reply_is_larger_than_its_request():
 
 @pytest.mark.slow
 def test_one_changed_byte_anywhere_gives_no_ticket_and_harms_nothing():
-    for kind in set(SIZES) - {LIST, LISTED, MATCHED}:  # covered by test_short_code_list.py
+    for kind in set(SIZES) - {LIST, LISTED, MATCHED, WRONG}:  # a right code causes none of these
         for place in random.Random(kind).sample(range(SIZES[kind]), min(SIZES[kind], 6)):
             lan = CodeLan()
             spoilt = []
@@ -278,7 +332,18 @@ class FakeSide:
         return b"B" + bytes(32)
 
 
-def test_a_client_tries_at_most_eight_servers(monkeypatch):
+def test_games_on_this_computer_are_first_tried_on_one_interface_only():
+    lan = CodeLan()
+    seeker = lan.seeker()
+    for expected in (5, 10):
+        for ip in ("127.0.0.1", "192.168.1.9"):
+            for port in range(4000, 4005):
+                seeker.datagram_received(datagram(HERE, seeker._nonce, bytes(16)), Address(ip, port), lan.now)
+        assert seeker.server_count == expected
+        lan.run(1)
+
+
+def test_a_client_tries_a_limited_number_of_servers(monkeypatch):
     lan = CodeLan()
     seeker = lan.seeker()
     for number in range(200):
@@ -332,7 +397,7 @@ def test_secrets_are_compared_in_constant_time(monkeypatch):
 REAL_COMPARE = hmac.compare_digest
 
 
-def test_queued_guesses_are_checked_in_turn():
+def test_queued_guesses_are_checked_in_turn(no_burst):
     lan = CodeLan()
     giver: CodeServer = lan.giver(uses=2)
     wrong = [lan.seeker(number, code="0000-0000") for number in (20, 21)]
@@ -345,9 +410,10 @@ def test_queued_guesses_are_checked_in_turn():
 
 def test_the_client_keeps_searching_until_its_timeout():
     lan = CodeLan()
-    seeker = lan.seeker()
+    seeker, calls = lan.seeker(), []
+    seeker._broadcast = calls.append
     began = lan.now
     while lan.ends:
         lan.run(0.5)
-    assert lan.now - began == pytest.approx(SEARCH_TIMEOUT_S, abs=0.6)
-    assert short_code_client.SEARCH_TIMEOUT_S > 2 * GUESS_INTERVAL_S and seeker.server_count == 0
+    assert lan.now - began == pytest.approx(SEARCH_S, abs=0.5)
+    assert len(calls) >= 10 and seeker.server_count == 0
