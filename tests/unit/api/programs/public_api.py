@@ -15,10 +15,10 @@ from typing import Any
 
 import click
 
-PACKAGES = ("failover", "failover.machines", "failover.testing", "failover.service")
+PACKAGES = ("failover", "failover.machines", "failover.rooms", "failover.testing", "failover.service")
 COMMANDS = {"failover": "failover.cli.main", "demo-game": "demo_game.cli"}
 
-GIVEN = {"Member"}
+GIVEN = {"Member", "Room"}
 """Classes that only the library instantiates, so their constructors are not part of the public API."""
 
 
