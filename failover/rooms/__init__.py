@@ -22,11 +22,17 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     sharing.py      finds objects that appear twice in a value
     adapting.py     reads data that was stored under an earlier annotation
     conversion.py   checks values against their annotations, and converts them to plain data
-    schema.py       finds a game's state type, moves and timers
+    delta.py        the difference between two encoded states
     state.py        the replicated state of a room, and the seating rules
+    schema.py       converts a game's state, moves and timers
     context.py      the `ctx` argument
-    machine.py      the state machine, which calls the game's code
-    host.py         the server function: presence, the clock and bots
+    referee.py      runs a command by calling the game's code
+    legacy.py       protocol 1, in which every member runs the commands
+    migration.py    fits a saved state to edited rules
+    machine.py      the state machine, which applies changes
+    proposer.py     turns commands into changes on the host
+    bots.py         runs `Game.run_on_host`
+    host.py         the server function: requests, presence and the clock
     events.py       the events that a player receives
     reply.py        a future for plain code, trio and asyncio
     link.py         sends a player's calls, and publishes the state to other threads

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from failover import Chance, UsageError
+from failover import UsageError
 from failover.rooms.conversion import Converter
-from failover.rooms.game import Player
+from failover.rooms.game import Player, RoomRandom
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState, Timer
 
@@ -20,7 +20,7 @@ RESULT = Converter(Any, "the result of the match")
 class CallContext:
     """A `GameContext` whose changes accumulate in `room`. They are discarded if the call fails."""
 
-    def __init__(self, schema: Schema, room: RoomState, random: Chance, player: Player | None) -> None:
+    def __init__(self, schema: Schema, room: RoomState, random: RoomRandom, player: Player | None) -> None:
         self._schema, self._player = schema, player
         self.room = room
         self.players, self.random, self.time = room.players, random, room.time

@@ -131,13 +131,14 @@ class MovesDiscarded:
 
 @dataclass(frozen=True)
 class OutOfSync:
-    """The computers disagree about the state, because the rules gave different results on them; see `Game`."""
+    """The computers disagree about the state.
+
+    This can happen only while the room includes a player with failover 0.2.0, because every computer then runs the
+    rules.
+    """
 
     def __str__(self) -> str:
-        return (
-            "The players' games differ. Either the rules were changed without increasing their version, or "
-            "they use randomness or time that does not come from ctx."
-        )
+        return "The players' games differ. Every player should update the game."
 
 
 @dataclass(frozen=True)
@@ -187,6 +188,8 @@ def changes(before: RoomState, after: RoomState, me: bytes) -> Iterator[RoomEven
         yield PhaseChanged("over")
     if is_new_match:
         yield PhaseChanged("playing")
+    if me in after.refusals and (is_new_match or me not in before.refusals):
+        yield MoveRejected("on_join", after.refusals[me])
     if after.phase == "over" and (is_new_match or before.phase != "over"):
         yield PhaseChanged("over")
 

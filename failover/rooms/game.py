@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from random import Random
 from typing import Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar
 
 from failover import Chance, FailoverError, UsageError
@@ -12,6 +13,7 @@ State = TypeVar("State")
 State_co = TypeVar("State_co", covariant=True)
 Result = TypeVar("Result")
 Arguments = ParamSpec("Arguments")
+_T = TypeVar("_T")
 _Method = TypeVar("_Method", bound=Callable[..., Any])
 
 ROLE = "_failover_role"
@@ -53,8 +55,38 @@ class Player:
     """Whether the player has left for good. The seat stays in `players` until the next match starts."""
 
 
+class RoomRandom(Chance, Random):  # type: ignore[misc]  # the two classes name their parameters differently
+    """The type of `ctx.random`: a `random.Random` that keeps the numbers of `Chance` for that class's methods."""
+
+    gauss_next = None
+
+    def seed(self, a: object = None, version: int = 2) -> None:
+        """See `random.seed`."""
+        self.setstate(((a,), 0, None))
+
+    def getstate(self) -> tuple[Any, ...]:
+        """See `random.getstate`."""
+        return self._seed, self._drawn, self.gauss_next
+
+    def setstate(self, state: tuple[Any, ...]) -> None:
+        """See `random.setstate`."""
+        self._seed, self._drawn, self.gauss_next = state
+
+    def getrandbits(self, k: int, /) -> int:
+        """See `random.getrandbits`."""
+        return int.from_bytes(b"".join(self._bits().to_bytes(8) for _ in range(0, k, 64))) >> (-k % 64)
+
+    def sample(  # type: ignore[override]
+        self, items: Sequence[_T], count: int = 0, *, k: int | None = None, counts: Iterable[int] | None = None
+    ) -> list[_T]:
+        """See `random.sample`."""
+        if k is None and counts is None:
+            return Chance.sample(self, items, count)
+        return Random.sample(self, items, count if k is None else k, counts=counts)
+
+
 class GameContext(Protocol):
-    """The `ctx` argument of `setup`, moves, timers and hooks. It is identical on every computer."""
+    """The `ctx` argument of `setup`, moves, timers and hooks."""
 
     @property
     def player(self) -> Player:
@@ -67,8 +99,8 @@ class GameContext(Protocol):
         ...
 
     @property
-    def random(self) -> Chance:
-        """The random number generator, with the methods `random`, `randint`, `choice`, `shuffle` and `sample`."""
+    def random(self) -> RoomRandom:
+        """A `random.Random` that `LocalRoom` seeds, so tests are repeatable. The `random` module works too."""
         ...
 
     @property
@@ -126,6 +158,16 @@ class RoomHost(Protocol[State_co]):
         """Wait for `seconds` without blocking the room."""
         ...
 
+    async def run_in_thread(
+        self, function: Callable[Arguments, Result], /, *args: Arguments.args, **kwargs: Arguments.kwargs
+    ) -> Result:
+        """Call a slow function in another thread, and return its result. The room keeps running meanwhile.
+
+        Pass it `host.state` as an argument, because the function must not use `host`. If the match ends or the
+        host changes, the function runs to its end, and its result is discarded.
+        """
+        ...
+
     async def send(
         self,
         seat: int,
@@ -166,19 +208,20 @@ def timer(method: _Method) -> _Method:
 class Game(Generic[State]):
     """The base class for a game's rules. Subclass `Game[YourState]`, and define `id`, `setup` and the moves.
 
-    The state is a dataclass, a dict or a list. It can contain dataclasses, named tuples, enums, lists, tuples,
-    sets, dicts, `Counter`, `defaultdict`, `deque`, str, bytes, int, float, bool, None and unions of these. It is
-    checked against its annotations after every change.
+    The state is a dataclass, a dict or a list. It can contain dataclasses, named tuples, typed dicts, enums,
+    flags, lists, tuples, sets, dicts, `collections.Counter`, `defaultdict`, `deque`, str, bytes, int, float, bool,
+    None and unions of these. It is checked against its annotations after every change. Each field is stored
+    separately, so an object that is in two fields becomes two objects, and causes a warning.
 
-    Every computer in the room runs `setup`, the moves, the timers and the `on_...` hooks, and must get the same
-    result. These methods must therefore use `ctx.random` and `ctx.time` instead of the `random` and `time`
-    modules, read no files, and call `sorted` before looping over a set.
+    Only the host runs `setup`, the moves, the timers and the `on_...` hooks, and the other computers receive the
+    changes. These methods can therefore use any Python, including `random` and `time`. If the host fails before a
+    change is committed, the next host runs the method again, so it should affect nothing but the state and `ctx`.
     """
 
     id: ClassVar[str]
     """A name that is unique to your game, such as "org.example.cards". Other games cannot join its rooms."""
     version: ClassVar[int] = 1
-    """Increase this when you change the rules. Only players with the same version can share a room."""
+    """Increase this when you release new rules. Only players with the same version can share a room."""
     min_players: ClassVar[int] = 2
     """How many players, including bots, a match needs in order to start."""
     max_players: ClassVar[int] = 8
@@ -198,6 +241,16 @@ class Game(Generic[State]):
         """Return the initial state. Called at the start of each match, when `ctx.players` is known."""
         raise NotImplementedError
 
+    def migrate(self, state: Any, version: int, /) -> Any:
+        """Convert the state of a room that was saved by an older `version`, and return it.
+
+        `state` is plain data: a dataclass is a dict, an enum member is its name, and a union other than `X | None`
+        is `[index, value]`. Edit and return that data, or return a new state object. The host calls this once.
+
+        You need no migration to add a field with a default, to remove a field, or to change a move.
+        """
+        return state
+
     def view(self, state: State, player: Player, /) -> Any:
         """Return what `player` may see, which becomes `Room.view`. The default is the whole state.
 
@@ -214,6 +267,7 @@ class Game(Generic[State]):
         """Called when `ctx.player` takes a seat during a match, which requires `join_in_progress`.
 
         It is not called for the players that `setup` has seen. The seat may have belonged to a player who left.
+        If it raises `InvalidMove`, the player gets that message and no seat, and watches until the next match.
         """
 
     def on_disconnect(self, state: State, ctx: GameContext, /) -> None:
@@ -226,9 +280,9 @@ class Game(Generic[State]):
         """Called when `ctx.player` calls `Room.leave` or is kicked during a match."""
 
     async def run_on_host(self, host: RoomHost[State], /) -> None:
-        """Run bots or other code that must run on only one computer. This method may use `random` and `time`.
+        """Run bots or other code that must run on only one computer.
 
         It starts with each match, and is canceled when the match ends. After a host migration, it starts again on
         the new host. If it raises an exception, it is restarted after a second. It runs under trio and must not
-        block: wait with `await host.sleep(...)`.
+        block: wait with `await host.sleep(...)`, and think with `await host.run_in_thread(...)`.
         """

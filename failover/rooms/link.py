@@ -17,8 +17,8 @@ from typing import Any
 import trio
 
 import failover
-from failover import Closed, FailoverError, Member, MemberId, OutcomeUnknown
-from failover.rooms.conversion import encode
+from failover import Closed, FailoverError, Member, MemberId, OutcomeUnknown, WrongVersion
+from failover.rooms.conversion import Mismatch, encode
 from failover.rooms.events import (
     HostMigrated,
     MoveRejected,
@@ -32,8 +32,11 @@ from failover.rooms.events import (
     SplitEnded,
 )
 from failover.rooms.game import InvalidMove
-from failover.rooms.machine import RoomView, Signal, parse_reply
+from failover.rooms.machine import NOT_APPLIED, TICK, RoomView, Signal
+from failover.rooms.migration import check_readable
+from failover.rooms.referee import parse_reply
 from failover.rooms.reply import Reply, trio_caller
+from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
 log = logging.getLogger("failover")
@@ -52,7 +55,7 @@ class Call:
     """A command that waits to be sent. `load` converts the plain value of its reply to the result."""
 
     name: str
-    command: bytes
+    command: list[Any]
     reply: Reply[Any]
     load: Callable[[object], object]
 
@@ -60,8 +63,12 @@ class Call:
 class Link:
     """The member's side of a `Room`. It outlives a member that has to be reopened."""
 
-    def __init__(self, clock: Callable[[], float]) -> None:
-        self.clock = clock
+    def __init__(self, schema: Schema, clock: Callable[[], float]) -> None:
+        self._schema, self.clock = schema, clock
+        self.misfit: WrongVersion | None = None
+        """Why this program's rules cannot use the room, if they cannot. `run` then returns."""
+        self._asked_match = 0
+        """The latest match that this player has asked for, or else the one in which the player arrived."""
         self.id = MemberId(b"")
         self.latest: tuple[RoomState, float, int] | None = None
         """The latest state, the local time of its arrival and the value of `_runs`, or None until this member has
@@ -164,6 +171,15 @@ class Link:
 
     # --- the member's trio loop ---
 
+    async def remove(self, member: Member[RoomView], person: bytes) -> None:
+        """Kick a person, and wait until the room's state shows it."""
+        if not member.state.room.is_legacy and (
+            error := (await self._request(member, encode(["ban", person])))[0]
+        ):
+            raise InvalidMove(error)
+        await member.remove(MemberId(person))
+        await self.wait_until(lambda: self.latest and self.latest[0].find(person) is None)
+
     def notify(self, event: RoomEvent | None = None) -> None:
         """Queue an event, if one is given, and wake everything that waits for a change."""
         if event is not None:
@@ -180,13 +196,21 @@ class Link:
         """Switch to a newly opened member, before any of its events is passed to `on_event`."""
         self._member, self._is_out_of_sync = member, False
         self.id, self._runs = member.id, self._runs + 1
+        self._asked_match = 0
+
+    def on_misfit(self, error: WrongVersion) -> None:
+        """End `run`, because this program's rules cannot use the room's state."""
+        self.misfit = self.misfit or error
+        if self._running is not None:
+            self._running[1].cancel_scope.cancel()
 
     async def run(self, member: Member[RoomView]) -> None:
         """Send the player's calls and publish the state, until canceled or until the member has stopped."""
         async with trio.open_nursery() as nursery:
             self._running = member, nursery
             try:
-                await self._send_calls(member, nursery)
+                if self.misfit is None:
+                    await self._send_calls(member, nursery)
             except (Closed, OutcomeUnknown):
                 pass  # the member has stopped, and its `Stopped` event reports why
             finally:
@@ -267,9 +291,11 @@ class Link:
     async def _send_calls(self, member: Member[RoomView], nursery: trio.Nursery) -> None:
         # Publish nothing until a command of our own has been applied. Until then, the member is replaying old log
         # entries, and the room's clock is out of date.
-        await self._request(member, encode(["tick"]))
+        await self._request(member, TICK)
         while member.state.room.find(self.id) is None:
             await member.state.changed.wait()
+        if self.latest is None:
+            self._asked_match = member.state.room.match
         self._publish(member.state.room)
         nursery.start_soon(self._publish_changes, member)
         while True:
@@ -279,12 +305,22 @@ class Link:
 
     async def _send(self, member: Member[RoomView], call: Call) -> None:
         try:
-            error, value = await self._request(member, call.command)
-            self._publish(member.state.room)
-            if error is None:
-                call.reply.set_result(call.load(value))
-            else:
+            command = call.command
+            if command[0] == "move":  # only now is it known whether an earlier `start` or `ready` was accepted
+                command = ["move", max(command[1], self._asked_match, 1), *command[2:]]
+            error, value = await self._request(member, encode(command))
+            room = member.state.room
+            self._publish(room)
+            if error is not None:
                 self.reject(call.name, call.reply, InvalidMove(error))
+                return
+            if command in (["start"], ["ready", True]):  # under protocol 1, the reply has no value
+                self._asked_match = value if isinstance(value, int) else room.match + (room.phase != "playing")
+            elif command == ["ready", False]:
+                self._asked_match = 0
+            call.reply.set_result(call.load(value))
+        except Mismatch as mismatch:  # the move was applied, but the host's rules return another type
+            call.reply.set_exception(mismatch)
         finally:
             if not call.reply.done():
                 self.events.append(MoveRejected(call.name, "The connection ended before the move was confirmed."))
@@ -294,7 +330,9 @@ class Link:
 
     async def _request(self, member: Member[RoomView], command: bytes) -> tuple[str | None, object]:
         """Send a command, and wait until this member's own state includes it."""
-        revision, error, value = parse_reply(await member.request(command, math.inf))
+        while (reply := await member.request(command, math.inf)) == NOT_APPLIED:
+            pass
+        revision, error, value = parse_reply(reply)
         while member.state.room.revision < revision:
             await member.state.changed.wait()
         return error, value
@@ -306,6 +344,12 @@ class Link:
 
     def _publish(self, room: RoomState) -> None:
         previous = self.latest
+        if previous is None or (previous[0].version, previous[0].shape) != (room.version, room.shape):
+            try:
+                check_readable(self._schema, room)
+            except WrongVersion as error:
+                self.on_misfit(error)
+                return
         if previous is None or previous[0] is not room:
             self.latest = room, self.clock(), self._runs
             if previous is None or (previous[0].revision, previous[2]) != (room.revision, self._runs):

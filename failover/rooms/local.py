@@ -3,24 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import Any, Concatenate, Generic, cast
 
-from failover import Context, Epoch, Generation, LogIndex, MemberId, Term, UsageError
+from failover import Epoch, Generation, Term, UsageError
 from failover.rooms.context import RESULT
 from failover.rooms.conversion import Mismatch, encode
-from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, State
-from failover.rooms.machine import RoomMachine, parse_reply
+from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, RoomRandom, State
+from failover.rooms.referee import Referee, parse_reply
 from failover.rooms.room import Frame
 from failover.rooms.schema import schema_of
+from failover.rooms.state import RoomState
 
 
 class LocalRoom(Generic[State]):
     """Runs a match in memory, so that a test can play every seat.
 
-    The constructor seats the players and starts the match. An exception in your code is raised to the test. Every
-    call is applied to two copies of the state, and raises AssertionError if their results differ, for example
-    because a move uses the `random` module. `Game.run_on_host` does not run.
+    The constructor seats the players and starts the match. An exception in your code is raised to the test.
+    `Game.run_on_host` does not run.
 
     Args:
         game: Your `Game` subclass.
@@ -36,9 +35,8 @@ class LocalRoom(Generic[State]):
         self._edited: State | None = None
         """The object that `state` last returned, whose changes are stored before the next call."""
         self._bugs: list[Exception] = []
-        self._machine, self._copy = (
-            RoomMachine(self._schema, lambda _, bug: self._bugs.append(bug)) for _ in "ab"
-        )
+        self._referee = Referee(self._schema, lambda _, bug: self._bugs.append(bug))
+        self._room = RoomState(version=game.version)
         self._epoch = Epoch(Generation(bytes(16)), Term(seed))
         self._index, self._time = 0, 0.0
         self._members: dict[bytes, tuple[str, bool]] = {}
@@ -50,28 +48,28 @@ class LocalRoom(Generic[State]):
     def state(self) -> State:
         """The whole state. To set up a situation, change it before the next call: `room.state.turn = 2`."""
         if self._edited is None:
-            self._edited = self._schema.state.copy(self._machine.room.game)
+            self._edited = self._schema.load(self._room)
         return cast(State, self._edited)
 
     @property
     def phase(self) -> str:
         """The phase: "playing" or "over"."""
-        return self._machine.room.phase
+        return self._room.phase
 
     @property
     def result(self) -> Any:
         """The value that was passed to `ctx.end`."""
-        return RESULT.load(self._machine.room.result)
+        return RESULT.load(self._room.result)
 
     @property
     def players(self) -> tuple[Player, ...]:
         """The players, indexed by seat."""
-        return self._machine.room.players
+        return self._room.players
 
     def view(self, seat: int | None) -> Any:
         """Return what the player in `seat` sees, or what a spectator sees if `seat` is None."""
         self._store_edits()
-        return Frame(self._schema, self._machine.room, None if seat is None else self.players[seat]).view
+        return Frame(self._schema, self._room, None if seat is None else self.players[seat]).view
 
     def send(
         self,
@@ -84,7 +82,7 @@ class LocalRoom(Generic[State]):
         """Make a move for the player in `seat`, and return its value. Raises InvalidMove if it is rejected."""
         move = self._schema.find("move", method)
         try:
-            command = ["move", self._machine.room.match, move.name, move.encode_arguments(args, kwargs)]
+            command = ["move", self._room.match, move.name, move.encode_arguments(args, kwargs)]
         except Mismatch as error:
             raise InvalidMove(str(error)) from None
         result: Result = move.result.load(self._apply(command, self.players[seat].id))
@@ -93,7 +91,7 @@ class LocalRoom(Generic[State]):
     def advance(self, seconds: float) -> None:
         """Advance the clock, and fire the timers that become due."""
         end = self._time + seconds
-        while (timers := self._machine.room.timers) and self._time < timers[0].deadline < end:
+        while (timers := self._room.timers) and self._time < timers[0].deadline < end:
             self._time = timers[0].deadline
             self._apply(["tick"])
         self._time = end
@@ -101,11 +99,17 @@ class LocalRoom(Generic[State]):
 
     def rematch(self) -> None:
         """Start the next match, as if every player had called `Room.ready`."""
-        self._apply(["start"], next(each.id for each in self._machine.room.people if each.is_owner))
+        self._apply(["start"], next(each.id for each in self._room.people if each.is_owner))
 
     def join(self, name: str) -> None:
-        """Add a player, who gets a seat now if `Game.join_in_progress` is true, or else in the next match."""
-        self._set_member(b"member %d" % self._index, (name, True))
+        """Add a player, who gets a seat now if `Game.join_in_progress` is true, or else in the next match.
+
+        Raises InvalidMove if `Game.on_join` refuses the seat.
+        """
+        member = b"member %d" % self._index
+        self._set_member(member, (name, True))
+        if member in self._room.refusals:
+            raise InvalidMove(self._room.refusals[member])
 
     def disconnect(self, seat: int) -> None:
         """Disconnect the player in `seat`."""
@@ -128,23 +132,17 @@ class LocalRoom(Generic[State]):
 
     def _store_edits(self) -> None:
         if self._edited is not None:
-            for machine in (self._machine, self._copy):
-                machine.room = replace(machine.room, game=self._schema.state.dump(self._edited))
+            self._room = self._schema.store(self._room, self._edited)
 
     def _apply(self, command: Sequence[object], sender: bytes | None = None) -> object:
         self._store_edits()
         self._edited = None
         self._index += 1
-        context = Context(LogIndex(self._index), self._epoch, MemberId(sender) if sender else None, self._time)
         self._bugs.clear()
-        reply, other = (each.apply(encode(command), replace(context)) for each in (self._machine, self._copy))
+        random = RoomRandom(self._epoch, self._index, self._time)
+        self._room, reply = self._referee.run(self._room, encode(command), sender, self._time, random)
         if self._bugs:
             raise self._bugs[0]
-        if reply != other or self._machine.digest() != self._copy.digest():
-            raise AssertionError(
-                "the same call gave two different results; the rules must use ctx.random and ctx.time instead of "
-                "the random and time modules, and must not change global variables"
-            )
         _, error, value = parse_reply(reply)
         if error is not None:
             raise InvalidMove(error)

@@ -1,44 +1,71 @@
-"""The state machine of a room: applies commands to the `RoomState` by calling the game's code.
+"""The state machine of a room: applies the changes that the host has computed, without running the game's code.
 
-A command is a CBOR array. Saved rooms contain these commands, so their meaning must never change.
+A change is the CBOR array `[base, delta, reply, move]`. The delta applies to the encoded room of revision `base`,
+or to no bytes if `base` is None. `move` is the player's move that caused the change, if any. It only serves as a
+record, for example in a file of discarded moves. A change can be larger than a command, so it is sent in parts:
 
-    From the host       ["members", [[id, name, is_connected], ...]]    who is in the cluster
-                        ["tick"]                                        advances the clock
-                        ["bot", seat, match, name, arguments]           a move from `Game.run_on_host`
-    From a player       ["tick"], ["ready", is_ready], ["move", match, name, arguments]
-    From the owner      ["start"], ["list"], ["add bot", name], ["remove bot", id]
+    kind (1 byte)       PART for every part but the last; then MOVE for a player's move, or else CHANGE
+    offset (4 bytes)    the part's position in the change; 0 discards the parts that an earlier host left
+    data
 
-The reply is `[revision, error, value]`, where `error` is None unless the command was rejected.
+The change takes effect with its last part. Any other command only advances the clock. Saved rooms contain these
+commands, so their meaning must never change.
+
+This is protocol 2; `legacy` has protocol 1. The members agree on the protocol through the cluster's version, which
+the library raises only when every member supports the new one. It is `Game.version` under protocol 1, and
+`PROTOCOL_VERSION` under protocol 2, where `Game.version` is part of the room's state instead.
 """
 
 from __future__ import annotations
 
 import hashlib
-import logging
-import re
-from collections.abc import Callable, Iterable, Iterator
+from collections import deque
+from collections.abc import Container, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any
+from pathlib import Path
 
 import trio
 
-from failover import Context, FailoverError, MalformedBytes
-from failover.rooms.context import CallContext
-from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
-from failover.rooms.game import InvalidMove, Player
-from failover.rooms.schema import Method, Schema
-from failover.rooms.state import NO_SEAT, RoomState
+from failover import Context, MalformedBytes, WrongVersion
+from failover.node.recovery.replay import replay_storage
+from failover.rooms import legacy
+from failover.rooms.codes import is_same_name
+from failover.rooms.conversion import Mismatch, decode_untrusted, encode
+from failover.rooms.delta import diff, patch_untrusted
+from failover.rooms.migration import check_readable
+from failover.rooms.referee import MOVE_PREFIX, OnBug, log_bug
+from failover.rooms.schema import GAME_VERSION_MAX, STATE_MAX, Schema
+from failover.rooms.state import ROOM, RoomState
 
-log = logging.getLogger("failover")
-
-SNAPSHOT_FORMAT = 1
+PROTOCOL = 2
+PROTOCOL_VERSION = GAME_VERSION_MAX + PROTOCOL
+PART, CHANGE, MOVE = b"P", b"C", b"M"
+TICK = encode(["tick"])
+NOT_APPLIED = b"\x00"
+"""The reply to a change that did not apply to the current revision. The sender must send its command again."""
 CHUNK_SIZE = 60_000
-FIRINGS_MAX = 64
-"""How many timers one command fires at most, so that a timer that restarts itself at once cannot loop forever."""
-REASON_MAX = 500
-_MOVE_PREFIX = encode(["move", 0, 0, 0])[:-3]
-_ROOM = Converter(RoomState, "room")
-_MEMBERS = Converter(list[tuple[bytes, str, bool]], "members")
+ROOM_SIZE_MAX = 4 * STATE_MAX
+"""A bound on the encoded room, which also holds the timers' arguments and the result."""
+REJECTED_KEPT = 4096
+
+
+def encode_room(room: RoomState) -> bytes:
+    """Encode everything about a room except its clock, which every log entry carries anyway."""
+    return encode(ROOM.dump(replace(room, time=0.0)))
+
+
+def encode_change(base: int | None, old: bytes, new: bytes, reply: bytes, move: bytes = b"") -> list[bytes]:
+    """Return the commands that turn the encoded room `old`, of revision `base`, into `new`."""
+    data = encode([base, diff(old, new), reply, move])
+    offsets = range(0, len(data), CHUNK_SIZE)
+    kinds = [PART] * (len(offsets) - 1) + [MOVE if move else CHANGE]
+    return [kind + at.to_bytes(4) + data[at : at + CHUNK_SIZE] for kind, at in zip(kinds, offsets, strict=True)]
+
+
+def is_change(command: bytes) -> bool:
+    """Return whether a command is a part of a change."""
+    return command[:1] in (PART, CHANGE, MOVE)
 
 
 class Signal:
@@ -62,31 +89,33 @@ class RoomView:
     """The value of `Member.state` in a room."""
 
     room: RoomState
+    encoded: bytes
+    """The bytes to which the next change applies. They are empty under protocol 1."""
+    index: int
+    """The log index of the last command."""
+    rejected: Container[int]
+    """The log indexes of the latest changes that this member answered with `NOT_APPLIED`."""
+    last_rejected: int
     changed: Signal
     """Notified after every batch of commands."""
     rescheduled: Signal
     """Notified only when the phase or the timers change, so that other moves do not wake the host's tasks."""
 
 
-OnBug = Callable[[str, Exception], None]
-"""Receives the name of a method of the game, and the unexpected exception that it raised."""
-
-
-def log_bug(name: str, error: Exception) -> None:
-    """Log an exception from the game's code, with its traceback."""
-    log.error("%s raised an exception; the match continues", name, exc_info=error)
-
-
 class RoomMachine:
-    """A `StateMachine` that runs a `Game`."""
+    """The `StateMachine` of a room."""
+
+    version = PROTOCOL_VERSION
 
     def __init__(self, schema: Schema, on_bug: OnBug = log_bug) -> None:
-        self._schema, self._game, self._on_bug = schema, schema.game, on_bug
+        self._game = schema.game
         self._changed, self._rescheduled = Signal(), Signal()
         self._schedule: object = None
-        self._context: Context
+        self._index, self._rejected = 0, deque([0], maxlen=REJECTED_KEPT)
+        self._encoded, self._parts = b"", bytearray()
         self.room = RoomState()
-        self.application_id, self.version = self._game.id, self._game.version
+        self.legacy = legacy.LegacyReferee(schema, on_bug)
+        self.application_id, self.oldest_version = self._game.id, self._game.version
 
     # --- admission ---
 
@@ -95,30 +124,59 @@ class RoomMachine:
         """How many people the room can hold right now."""
         return max(1, self.room.capacity(self._game))
 
-    def refuse_join(self) -> str | None:
-        """Return why a newcomer cannot join now, or None if the only limit is `max_members`."""
-        if self.room.phase == "playing" and not self._game.join_in_progress and not self._game.max_spectators:
-            return "The match has already started."
+    def refuse_joiner(self, name: str, oldest_version: int, version: int) -> str | None:
+        """Return why this newcomer cannot join, or None. `oldest_version` is the joiner's `Game.version`."""
+        ours = self.room.version or self._game.version
+        if oldest_version != ours:
+            who = "You" if oldest_version < ours else "The other players"
+            return f"The room uses version {ours} of the game, and you have {oldest_version}. {who} must update."
+        if version < PROTOCOL_VERSION and not self.room.is_legacy:
+            return "Your copy of the game has an older failover library than this room. You must update."
+        if any(is_same_name(name, each) for each in self.room.banned):
+            return "A player with your name was removed from this room."
         return None
+
+    def refuse_join(self) -> str | None:
+        """Return why no newcomer can join now, or None."""
+        room, game = self.room, self._game
+        if room.phase == "playing" and not game.join_in_progress and not game.max_spectators:
+            return "The match has already started."
+        # `max_members` alone would miss the players that `continue_alone` left behind, who keep their seats.
+        return "The room is full." if len(room.people) >= room.capacity(game) else None
 
     # --- the StateMachine interface ---
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """Fire the timers that are due, and then apply the command. A rejected command changes nothing."""
-        self._context, before = context, self.room
-        self._fire_timers()
-        error, value, unchanged = None, None, self.room
-        try:
-            value = self._dispatch(decode_untrusted(command), context.sender)
-        except (InvalidMove, Mismatch, MalformedBytes) as rejection:
-            error, self.room = str(rejection)[:REASON_MAX].encode(errors="replace").decode(), unchanged
-        revision = before.revision + (self.room is not before)
-        self.room = replace(self.room, time=context.time, revision=revision)
-        return encode([revision, error, value])
+        """Apply a command, and return its reply."""
+        self._index, reply = context.index, NOT_APPLIED
+        if is_change(command) and context.version >= PROTOCOL_VERSION:
+            with suppress(MalformedBytes, Mismatch):
+                reply = self._apply_part(command)
+            if reply == NOT_APPLIED:
+                self._rejected.append(context.index)
+        elif self.room.is_legacy:
+            self.room, reply = self.legacy.apply(self.room, command, context)
+        self.room = replace(self.room, time=context.time)
+        return reply
+
+    def _apply_part(self, command: bytes) -> bytes:
+        offset = int.from_bytes(command[1:5])
+        if offset not in (0, len(self._parts)) or offset > ROOM_SIZE_MAX:
+            return NOT_APPLIED
+        self._parts[offset:] = command[5:]
+        if command.startswith(PART):
+            return b""
+        data, self._parts = bytes(self._parts), bytearray()
+        match decode_untrusted(data):
+            case [base, list(delta), bytes(reply), _] if base in (None, self.room.revision) and len(reply) < 2**16:
+                encoded = patch_untrusted(b"" if base is None else self._encoded, delta, ROOM_SIZE_MAX)
+                self.room, self._encoded = ROOM.load(decode_untrusted(encoded)), encoded
+                return reply
+        return NOT_APPLIED
 
     def is_move(self, command: bytes, sender: bytes | None) -> bool:
         """Return whether a command is a player's move. Ticks, presence, lobby commands and bots do not count."""
-        return sender is not None and command.startswith(_MOVE_PREFIX)
+        return sender is not None and command.startswith((MOVE, MOVE_PREFIX))
 
     def view(self) -> RoomView:
         """Return the current state. The library calls this after each batch of commands."""
@@ -126,205 +184,58 @@ class RoomMachine:
         if (schedule := (self.room.phase, self.room.match, self.room.timers)) != self._schedule:
             self._schedule = schedule
             self._rescheduled.notify()
-        return RoomView(self.room, self._changed, self._rescheduled)
+        rejected = self._rejected
+        return RoomView(
+            self.room, self._encoded, self._index, rejected, rejected[-1], self._changed, self._rescheduled
+        )
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield the encoded state in chunks."""
-        data = self._encoded()
+        data = self._dump()
         return (data[at : at + CHUNK_SIZE] for at in range(0, len(data), CHUNK_SIZE))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
         """Replace the state with a snapshot."""
-        try:
-            found, plain = decode_untrusted(b"".join(chunks))
-            if found != SNAPSHOT_FORMAT:
-                raise ValueError(f"the room has format {found!r:.20}; update the game")
-            room = _ROOM.load(plain)
-            if room.match:
-                room = replace(room, game=self._schema.state.dump(self._schema.state.load(room.game)))
-        except Mismatch as error:
-            raise ValueError(f"{error}; increase Game.version whenever you change the state's type") from None
-        self.room = room
+        match decode_untrusted(b"".join(chunks)):
+            case [legacy.SNAPSHOT_FORMAT, dict(plain)]:
+                self.room, self._encoded, self._parts = legacy.load_snapshot(plain), b"", bytearray()
+            case [2, bytes(encoded), float(time), bytes(parts)]:
+                self.room = replace(ROOM.load(decode_untrusted(encoded)), time=time)
+                self._encoded, self._parts = encoded, bytearray(parts)
+            case _:
+                raise WrongVersion("The room was saved by a newer version of the game. Update the game.")
 
     def digest(self) -> bytes:
         """Return a hash of the encoded state."""
-        return hashlib.blake2b(self._encoded(), digest_size=16).digest()
+        return hashlib.blake2b(self._dump(), digest_size=16).digest()
 
-    def _encoded(self) -> bytes:
-        return encode([SNAPSHOT_FORMAT, _ROOM.dump(self.room)])
-
-    # --- commands ---
-
-    def _dispatch(self, command: Any, sender: bytes | None) -> Plain | None:
-        match command:
-            case ["tick"]:
-                pass
-            case ["members", members] if sender is None:
-                self._update_members(_MEMBERS.load(members))
-            case ["bot", int(seat), int(match), str(name), bytes(arguments)] if sender is None:
-                if not 0 <= seat < len(self.room.players):
-                    raise InvalidMove("There is no such seat.")
-                return self._move(self.room.players[seat], match, name, arguments)
-            case ["move", int(match), str(name), bytes(arguments)]:
-                return self._move(self._sender(sender), match, name, arguments)
-            case _:
-                self._lobby_command(command, self._sender(sender))
-        return None
-
-    def _sender(self, sender: bytes | None) -> Player:
-        player = self.room.find(sender)
-        if player is None:
-            raise InvalidMove("You are not in this room.")
-        return player
-
-    def _move(self, player: Player, match: int, name: str, arguments: bytes) -> Plain | None:
-        moves = self._schema.methods["move"]
-        if name not in moves:
-            raise InvalidMove(f"Unknown move {name!r:.60}; the moves are: {', '.join(moves)}.")
-        if self.room.phase != "playing" or match != self.room.match:
-            raise InvalidMove("The match is over." if self.room.match else "The match has not started.")
-        if player.seat == NO_SEAT:
-            raise InvalidMove("Spectators cannot make moves.")
-        return self._call(name, player, moves[name].decode_arguments_untrusted(arguments), moves[name])
-
-    def _lobby_command(self, command: Any, player: Player) -> None:
+    def _dump(self) -> bytes:
         room = self.room
-        match command:
-            case ["list"] | ["start"] | ["add bot", _] | ["remove bot", _] if not player.is_owner:
-                raise InvalidMove("Only the room's owner can do that.")
-            case ["list"]:
-                self.room = replace(room, is_listed=True)
-            case ["ready", _] | ["start"] | ["add bot", _] | ["remove bot", _] if room.phase == "playing":
-                raise InvalidMove("The match has already started.")
-            case ["ready", bool(is_ready)]:
-                self.room = room.updated(replace(player, is_ready=is_ready))
-            case ["start"]:
-                self._start()
-            case ["add bot", str(name)]:
-                self._add_bot(name)
-            case ["remove bot", bytes(bot_id)]:
-                if (bot := room.find(bot_id)) is not None and bot.is_bot:
-                    self.room = room.without(bot)
-                    self._fill_seats()
-            case _:
-                raise InvalidMove("The command is malformed.")
-        self._start_if_ready()
-
-    def _add_bot(self, name: str) -> None:
-        room = self.room
-        if sum(not each.has_left for each in (*room.players, *room.spectators)) >= self._game.max_players:
-            raise InvalidMove("There is no free seat.")
-        bot = Player(NO_SEAT, name[:64], b"bot %d" % self._context.index, is_bot=True)
-        self.room = room.seated(room.players, (*room.spectators, bot))
-        self._fill_seats()
-
-    # --- matches ---
-
-    def _start_if_ready(self) -> None:
-        lineup = self.room.lineup(self._game)
-        people = [each for each in lineup if not each.is_bot]
-        is_ready = bool(people) and all(each.is_ready for each in people)
-        if self.room.phase != "playing" and is_ready and len(lineup) >= self._game.min_players:
-            self._start()
-
-    def _start(self) -> None:
-        room, lineup = self.room, self.room.lineup(self._game)
-        if len(lineup) < self._game.min_players:
-            raise InvalidMove(f"The match needs {self._game.min_players} players, and has {len(lineup)}.")
-        others = [each for each in room.people if each not in lineup]
-        room = room.seated(*([replace(each, is_ready=False) for each in group] for group in (lineup, others)))
-        self.room = replace(room, phase="playing", match=room.match + 1, result=Plain(None))
-        self._call("setup", None, {})
-
-    def _fire_timers(self) -> None:
-        for _ in range(FIRINGS_MAX):
-            if not self.room.timers or (due := self.room.timers[0]).deadline > self._context.time:
-                return
-            self.room = replace(self.room, timers=self.room.timers[1:])
-            arguments = self._schema.methods["timer"][due.name].decode_arguments_untrusted(due.arguments)
-            self._call_hook(due.name, None, arguments, due.deadline)
-
-    # --- presence ---
-
-    def _update_members(self, members: list[tuple[bytes, str, bool]]) -> None:
-        listed = {member for member, _, _ in members}
-        for member in [each.id for each in self.room.people if each.id not in listed]:
-            player = self._sender(member)
-            self.room = self.room.without(player)
-            self._notify_game("on_leave", player.seat)
-        for member, name, is_connected in members:
-            known = self.room.find(member)
-            if known is None and is_connected:
-                self.room = self.room.seated(
-                    self.room.players, (*self.room.spectators, Player(NO_SEAT, name, member))
-                )
-            elif known is not None and known.is_connected != is_connected:
-                self.room = self.room.updated(replace(known, is_connected=is_connected))
-                self._notify_game("on_reconnect" if is_connected else "on_disconnect", known.seat)
-        self._fill_seats()
-        updated = self.room
-        try:
-            self._start_if_ready()
-        except InvalidMove:  # `setup` failed, which must not undo the changes above
-            self.room = updated
-
-    def _fill_seats(self) -> None:
-        for spectator in self.room.spectators:
-            if spectator.is_connected and (room := self.room.with_seat_for(spectator, self._game)) is not None:
-                self.room = room
-                self._notify_game("on_join", self._sender(spectator.id).seat)
-
-    def _notify_game(self, hook: str, seat: int) -> None:
-        if self.room.phase == "playing" and seat != NO_SEAT:
-            self._call_hook(hook, self.room.players[seat], {}, self._context.time)
-
-    # --- calls to the game's code ---
-
-    def _call_hook(self, name: str, player: Player | None, arguments: dict[str, Any], time: float) -> None:
-        """Call a hook or a timer. These have no sender to receive a rejection, so it is logged instead."""
-        try:
-            self._call(name, player, arguments, time=time)
-        except InvalidMove as error:
-            if error.__cause__ is None:
-                self._on_bug(self._qualified(name), error)
-
-    def _call(
-        self,
-        name: str,
-        player: Player | None,
-        arguments: dict[str, Any],
-        move: Method | None = None,
-        time: float | None = None,
-    ) -> Plain | None:
-        """Call a method of the game on a copy of the state, and keep the changes only if all goes well.
-
-        Returns the return value of a move. Any failure is raised as InvalidMove.
-        """
-        room = replace(self.room, time=self._context.time if time is None else time)
-        ctx = CallContext(self._schema, room, self._context.random, player)
-        try:
-            if name == "setup":
-                state, value = self._game.setup(ctx), None
-                self._schema.check_declared(state)
-            else:
-                state = self._schema.state.copy(room.game)
-                value = getattr(self._game, name)(state, ctx, **arguments)
-            result = move.dump_result(value) if move else None
-            self.room = replace(ctx.room, game=self._schema.state.dump(state))
-        except (InvalidMove, MemoryError):  # a MemoryError occurs on only some members, so it must stop them
-            raise
-        except Exception as error:
-            self._on_bug(self._qualified(name), error)
-            kind = "" if isinstance(error, FailoverError) else f"{type(error).__name__}: "
-            detail = re.sub(r" at 0x[0-9a-fA-F]+", "", str(error))  # addresses differ between members
-            raise InvalidMove(f"Bug in {self._qualified(name)}: {kind}{detail}") from error
-        return result
-
-    def _qualified(self, name: str) -> str:
-        return f"{type(self._game).__name__}.{name}"
+        if room.is_legacy and not self._parts:
+            return legacy.dump_snapshot(room)
+        encoded = encode_room(replace(room, shape="")) if room.is_legacy else self._encoded
+        return encode([PROTOCOL, encoded, float(room.time), bytes(self._parts)])
 
 
-def parse_reply(reply: bytes) -> tuple[int, str | None, object]:
-    """Return a reply's revision, its error message if the command was rejected, and its plain value."""
-    revision, error, value = decode_untrusted(reply)
-    return revision, error, value
+def check_saved(schema: Schema, path: Path, ticket: str | None = None) -> None:
+    """Raise WrongVersion if these rules cannot continue a saved room. This changes nothing in the room.
+
+    A room that the ticket is not for passes the check.
+    """
+    machine = RoomMachine(schema, on_bug=lambda name, error: None)
+    machine.oldest_version = 1
+    version = replay_storage(machine, path, ticket) if path.exists() else None
+    if version is None:
+        return
+    room = machine.room
+    if version < PROTOCOL_VERSION and version != schema.game.version:
+        problem = f"it is from version {version} of the game, and this is version {schema.game.version}"
+    elif room.is_legacy and machine.legacy.missing:
+        problem = f"the rules no longer have {machine.legacy.missing}"
+    else:
+        check_readable(schema, room, allows_older=True)
+        return
+    raise WrongVersion(
+        f"The saved room holds moves instead of their results, because failover 0.2.0 created it, and {problem}. "
+        "Open it once with the rules that it was played with, together with all of its players. It is unchanged."
+    )

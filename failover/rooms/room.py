@@ -6,13 +6,14 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
+from unicodedata import normalize
 
-from failover import Member, MemberId
+from failover import Member
 from failover.rooms.context import RESULT
-from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.conversion import Mismatch
 from failover.rooms.events import RoomClosed, RoomEvent, StateChanged, changes
 from failover.rooms.game import Arguments, GameContext, InvalidMove, Player, Result
 from failover.rooms.host import TICK_S
@@ -37,7 +38,7 @@ class Frame:
         """The result of `Game.view` or `Game.spectator_view`, or None before the first match."""
         if not self.room.match:
             return None
-        game, state = self.schema.game, self.schema.state.copy(self.room.game)
+        game, state = self.schema.game, self.schema.load(self.room)
         if self.me is None or self.me.seat == NO_SEAT:
             return game.spectator_view(state)
         return game.view(state, self.me)
@@ -107,8 +108,17 @@ class Room(Generic[View]):
         return self._frame.room.players
 
     @property
+    def lineup(self) -> tuple[Player, ...]:
+        """Who would play if a match started now, with the seats that they would get.
+
+        Show this between matches, when `players` still lists those of the last match, to which `view` refers.
+        """
+        lineup = self._frame.room.lineup(self._schema.game)
+        return tuple(replace(each, seat=seat) for seat, each in enumerate(lineup))
+
+    @property
     def spectators(self) -> tuple[str, ...]:
-        """The names of the connected people without a seat. They get any free seats when a match starts."""
+        """The names of those who are connected but not in `players`. They get any free seats in the next match."""
         return tuple(each.name for each in self._frame.room.spectators if each.is_connected)
 
     @property
@@ -159,7 +169,7 @@ class Room(Generic[View]):
         internet. Its last two groups are the code for the local network.
 
         The code stays valid when the host changes. It is replaced after a kick, a day or 64 uses, and when
-        everyone has closed the room. It is empty while the room is connecting. If this computer cannot offer short
+        everyone has closed the room. Earlier codes still reopen a player's saved room. It is empty while the room is connecting. If this computer cannot offer short
         codes, the value is the ticket.
         """
         return self._link.code or self._link.ticket
@@ -198,14 +208,16 @@ class Room(Generic[View]):
 
         A player's moves are applied in order, each exactly once, even if the host changes. A move that is invalid,
         has arguments of the wrong type, or is larger than 60,000 bytes causes a `MoveRejected` event.
+
+        A move belongs to the match that `view` shows, or to the one that this player has since asked for with
+        `ready` or `start`. It is rejected in any other match.
         """
-        move, latest = self._schema.find("move", method), self._link.latest
+        move = self._schema.find("move", method)
         try:
             arguments = move.encode_arguments(args, kwargs)
         except Mismatch as error:
             return self._rejected(move.name, str(error))
-        match = max(1, latest[0].match if latest else 0)  # a move that follows `start` belongs to the first match
-        return self._send(move.name, ["move", match, move.name, arguments], move.result.load)
+        return self._send(move.name, ["move", self._frame.room.match, move.name, arguments], move.result.load)
 
     def ready(self, is_ready: bool = True) -> Reply[None]:
         """Mark this player as ready for the next match. After a match, this asks for a rematch.
@@ -221,23 +233,40 @@ class Room(Generic[View]):
 
     def add_bot(self, name: str = "Bot") -> Reply[None]:
         """Give a free seat to a bot; see `Game.run_on_host`. Only the owner can do this, between matches."""
-        if not (isinstance(name, str) and 1 <= len(name) <= 64 and name.isprintable()):
+        if not (isinstance(name, str) and 1 <= len(name) <= 64 and normalize("NFKC", name).isprintable()):
             return self._rejected(
                 "add_bot", f"A bot's name must be 1 to 64 printable characters, got {name!r:.80}."
             )
         return self._send("add_bot", ["add bot", name])
 
-    def kick(self, seat: int) -> Reply[None]:
-        """Remove another player for good, or remove a bot between matches. Only the owner can do this."""
+    def kick(self, seat: int | str | Player) -> Reply[None]:
+        """Remove another player, a spectator or a bot for good. Only the owner can do this.
+
+        A listed room also refuses that name from then on, because anyone can read its code from the list.
+
+        Args:
+            seat: An item of `players` or `lineup`, a name, or a seat. The numbers after the last seat refer to
+                `spectators`, in order.
+        """
         if not self.is_owner:
             return self._rejected("kick", "Only the room's owner can do that.")
-        if seat not in range(len(self.players)) or seat == self.seat:
-            return self._rejected("kick", f"There is no other player in seat {seat!r}.")
-        player = self.players[seat]
+        room = self._frame.room
+        numbered = [*room.players, *(each for each in room.spectators if each.is_connected)]
+        if isinstance(seat, str):
+            chosen = [each for each in (*room.players, *room.spectators) if each.name == seat]
+        else:
+            chosen = (
+                [seat] if isinstance(seat, Player) else [each for at, each in enumerate(numbered) if at == seat]
+            )
+        # Of several people with one name, take the latest arrival.
+        player = next((each for each in chosen[::-1] if room.find(each.id) and each.id != self._link.id), None)
+        if player is None:
+            which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
+            return self._rejected("kick", f"There is no other player {which}.")
         if player.is_bot:
             return self._send("kick", ["remove bot", player.id])
         reply: Reply[None] = Reply(self._refresh)
-        self._link.spawn("kick", lambda member: member.remove(MemberId(player.id)), reply)
+        self._link.spawn("kick", lambda member: self._link.remove(member, player.id), reply)
         return reply
 
     def continue_alone(self) -> Reply[None]:
@@ -271,12 +300,16 @@ class Room(Generic[View]):
         """Send any pending moves and disconnect. A `with` block does this for you.
 
         During a match, the player keeps the seat, and can return with `join_room` or `resume_room`. At any other
-        time, this is the same as `leave`.
+        time, the player leaves the room, as with `leave`.
         """
         self._close(False)
 
     def leave(self) -> None:
-        """Give up the seat for good, close the room, and delete its saved copy."""
+        """Give up the seat for good, close the room, and delete its saved copy.
+
+        If the others cannot confirm this, they may need the copy in order to resume, so it is only hidden from
+        `saved_rooms`.
+        """
         self._close(True)
 
     def __enter__(self) -> Self:
@@ -291,7 +324,7 @@ class Room(Generic[View]):
         self, name: str, command: list[object], load: Callable[[object], object] = lambda _: None
     ) -> Reply[Any]:
         reply: Reply[Any] = Reply(self._refresh)
-        self._link.send(Call(name, encode(command), reply, load))
+        self._link.send(Call(name, command, reply, load))
         return reply
 
     def _rejected(self, name: str, reason: str) -> Reply[Any]:

@@ -1,28 +1,38 @@
-"""Inspects a `Game` subclass: validates its attributes, and finds its state type, moves and timers."""
+"""Inspects a `Game` subclass: validates its attributes, and converts its state, moves and timers."""
 
 from __future__ import annotations
 
 import dataclasses
 import functools
 import inspect
+import logging
+import re
 import typing
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, TypeVar
 
 from failover import UsageError
-from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, type_hints
+from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
 from failover.rooms.game import ROLE, Game
+from failover.rooms.state import RoomState, Timer
+
+log = logging.getLogger("failover")
 
 PAYLOAD_MAX = 60_000
 """The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""
+STATE_MAX = 10_000_000
+"""The size limit, in bytes, for the encoded state."""
 PEOPLE_MAX = 28
+GAME_VERSION_MAX = 65_000
+"""The cluster versions above this number identify room protocols."""
 _HOOKS = ("setup", "view", "spectator_view", "on_join", "on_disconnect", "on_reconnect", "on_leave")
 
 
 class Method:
     """A move or a timer, with converters for its arguments and its return value."""
 
-    def __init__(self, name: str, function: Callable[..., Any]) -> None:
+    def __init__(self, name: str, function: Callable[..., Any], is_legacy: bool) -> None:
         self.name = name
         parameters = list(inspect.signature(function).parameters.values())
         is_named = (each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters[3:])
@@ -34,9 +44,10 @@ class Method:
         self._signature = inspect.Signature(parameters[3:])
         hints = type_hints(function)
         self._arguments = {
-            each: Converter(hints.get(each, Any), f"{name}: {each}") for each in self._signature.parameters
+            each: Converter(hints.get(each, Any), f"{name}: {each}", is_legacy=is_legacy)
+            for each in self._signature.parameters
         }
-        self.result = Converter(hints.get("return", Any), f"{name}: the return value")
+        self.result = Converter(hints.get("return", Any), f"{name}: the return value", is_legacy=is_legacy)
 
     def encode_arguments(self, args: Sequence[object], kwargs: Mapping[str, object]) -> bytes:
         """Check and encode a call's arguments. Raises Mismatch, which names the argument."""
@@ -59,6 +70,13 @@ class Method:
             raise Mismatch(f"takes the arguments ({', '.join(self._arguments)})", self.name)
         return {name: converter.load(plain[name]) for name, converter in self._arguments.items()}
 
+    def adapt_arguments(self, data: bytes) -> dict[str, Any]:
+        """Decode arguments that may predate an edit of the method. Raises Mismatch or TypeError."""
+        with suppress(Mismatch):
+            return self.decode_arguments_untrusted(data)
+        arguments = self._signature.bind(**thaw(decode_untrusted(data))).arguments
+        return {name: self._arguments[name].adapt(value) for name, value in arguments.items()}
+
     def dump_result(self, value: object) -> Plain:
         """Check a move's return value, and convert it to plain data. Raises Mismatch."""
         plain = self.result.dump(value)
@@ -70,16 +88,68 @@ class Method:
 class Schema:
     """Everything that a room needs to know about a game. Use `schema_of` to get one."""
 
-    def __init__(self, kind: type[Game[Any]]) -> None:
+    def __init__(self, kind: type[Game[Any]], is_legacy: bool = False) -> None:
         _check_attributes(kind)
+        self._is_legacy = is_legacy
         self.game = kind()
         self._state_type = _state_type(kind)
-        self.state = Converter(self._state_type, "state")
+        self.state = Converter(self._state_type, "state", is_legacy=is_legacy)
+        self.has_migrate = kind.migrate is not Game.migrate and not hasattr(kind.migrate, ROLE)
+        self._last: tuple[bytes, Plain] = b"", Plain(None)
+        """The state that was last stored or loaded, in both forms, which spares the host decoding it."""
+        self._reported: set[str] = set()
         self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
         """The game's moves and timers, by role and name."""
         for name, function in inspect.getmembers(kind, inspect.isfunction):
             if hasattr(function, ROLE):
-                self.methods[getattr(function, ROLE)][name] = Method(name, function)
+                self.methods[getattr(function, ROLE)][name] = Method(name, function, is_legacy)
+
+    @functools.cached_property
+    def legacy(self) -> Schema:
+        """The schema for protocol 1, which checks less."""
+        return self if self._is_legacy else Schema(type(self.game), is_legacy=True)
+
+    def qualified(self, name: str) -> str:
+        """Return the name of one of the game's methods, with its class."""
+        return f"{type(self.game).__name__}.{name}"
+
+    def load(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
+        """Return a copy of the game's state. Raises Mismatch if it was written by rules that differ too much."""
+        if room.is_legacy and not self._is_legacy:
+            return self.legacy.load(room, on_drop)
+        if (last := self._last)[0] != room.game:
+            last = self._last = room.game, decode_untrusted(room.game)
+        if room.shape == self.state.shape:
+            return self.state.copy(last[1])
+        with suppress(Mismatch):
+            return self.state.load(last[1])
+        return self.state.adapt(thaw(last[1]), on_drop)
+
+    def store(self, room: RoomState, state: object) -> RoomState:
+        """Return the room with a new state of the game. Raises Mismatch if that cannot be stored."""
+        plain = self.state.dump(state, self._report_shared)
+        data = encode(plain)
+        if len(data) > STATE_MAX and not self._is_legacy:
+            raise _too_large("state", len(data), STATE_MAX)
+        self._last = data, plain
+        return dataclasses.replace(room, game=data, shape=self.state.shape)
+
+    def _report_shared(self, first: str, second: str) -> None:
+        if (fields := re.sub(r"\[.*?\]", "[]", f"{first} {second}")) not in self._reported:
+            self._reported.add(fields)
+            log.warning(
+                "%s and %s of %s are the same object, but each field is stored separately, so a later change to "
+                "one will not affect the other; store an index or a key, or make a copy",
+                first,
+                second,
+                type(self.game).__name__,
+            )
+
+    def timer_arguments(self, timer: Timer) -> dict[str, Any] | None:
+        """Return the arguments for a timer's method, or None if the rules have no method that accepts them."""
+        with suppress(KeyError, TypeError, Mismatch):
+            return self.methods["timer"][timer.name].adapt_arguments(timer.arguments)
+        return None
 
     def check_declared(self, state: object) -> None:
         """Raise UsageError if `setup` returned a dataclass, but the game does not declare its state type."""
@@ -117,6 +187,8 @@ def _check_attributes(kind: type[Game[Any]]) -> None:
             f"{name} needs 1 <= min_players <= max_players, and at most {PEOPLE_MAX} players and spectators; got "
             f"min_players={kind.min_players}, max_players={kind.max_players}, max_spectators={kind.max_spectators}"
         )
+    if type(kind.version) is not int or not 1 <= kind.version <= GAME_VERSION_MAX:
+        raise UsageError(f"{name}.version must be an integer from 1 to {GAME_VERSION_MAX:,}, got {kind.version!r}")
     for hook in _HOOKS:
         if inspect.iscoroutinefunction(getattr(kind, hook)):
             raise UsageError(f"{name}.{hook} must not be async")
@@ -133,5 +205,5 @@ def _state_type(kind: type[Game[Any]]) -> Any:
     return type_hints(kind.setup).get("return", Any)
 
 
-def _too_large(name: str, size: int) -> Mismatch:
-    return Mismatch(f"is too large: {size:,} bytes, and the limit is {PAYLOAD_MAX:,}", name)
+def _too_large(name: str, size: int, limit: int = PAYLOAD_MAX) -> Mismatch:
+    return Mismatch(f"is too large: {size:,} bytes, and the limit is {limit:,}", name)

@@ -16,11 +16,10 @@ import failover
 from failover import BadTicket, Member, StorageInUse, Superseded
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms import codes, log_filter, saved
-from failover.rooms.conversion import encode
 from failover.rooms.host import serve
 from failover.rooms.invitation import keep_invitation
 from failover.rooms.link import Call, Link
-from failover.rooms.machine import RoomMachine, RoomView
+from failover.rooms.machine import RoomMachine, RoomView, check_saved
 from failover.rooms.reply import Reply
 from failover.rooms.saved import SavedRoom, Summary
 from failover.rooms.schema import Schema
@@ -65,7 +64,7 @@ class Session:
         """What was last saved about the room, or None until the room has opened."""
         self._closing = trio.Event()
         self._is_leaving = self._has_left = False
-        self.link = Link(self._surroundings.clock)
+        self.link = Link(schema, self._surroundings.clock)
 
     def request_close(self, is_leaving: bool) -> None:
         """Start closing the room. Any thread may call this."""
@@ -81,6 +80,8 @@ class Session:
                 link = self.link
                 with trio.move_on_after(INVITATION_WAIT_S if isinstance(self._target, str) else NEW_CODE_WAIT_S):
                     await link.wait_until(lambda: link.ticket or link.paused)
+                if link.misfit is not None:
+                    raise link.misfit
                 self._save_summary()
                 yield
             finally:
@@ -93,7 +94,7 @@ class Session:
         await link.wait_until(lambda: link.latest or link.paused)
         if self._has_left and link.latest is None and isinstance(self._target, str):
             # The saved room has just learned that its player left or was kicked, so join as a new player.
-            link = self.link = Link(self._surroundings.clock)
+            link = self.link = Link(self._schema, self._surroundings.clock)
             self._has_left = False
             try:
                 await nursery.start(self._run, nursery)
@@ -114,7 +115,7 @@ class Session:
                 scope.shield = True  # a canceled block must still send its last moves and leave
                 task_status.started()
                 if self._listed:
-                    self.link.send(Call("list", encode(["list"]), Reply(), lambda _: None))
+                    self.link.send(Call("list", ["list"], Reply(), lambda _: None))
                 yield member
 
         stopped_by: BaseException | None = None
@@ -234,7 +235,9 @@ class Session:
         return shared | ({} if ":" in bind else {"bind": bind})
 
     async def _open(self, stack: AsyncExitStack, path: Path | None, **how: Any) -> Member[RoomView]:
-        machine, server = RoomMachine(self._schema), partial(serve, self._schema)
+        if self._path is None and path is not None:
+            check_saved(self._schema, path, how.get("ticket"))
+        machine, server = RoomMachine(self._schema), partial(serve, self._schema, self.link.on_misfit)
         member = await stack.enter_async_context(
             failover.open_member(machine, storage=path, serve=server, name=self._name, **how, **self._options)
         )
@@ -244,11 +247,18 @@ class Session:
 
     async def _serve(self, member: Member[RoomView]) -> None:
         """Run until the room is closed, or until the member stops and `run_member` cancels this task."""
+
+        async def run_link() -> None:
+            await self.link.run(member)
+            if self.link.misfit is not None:
+                self.link.close(str(self.link.misfit))
+                self._closing.set()
+
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._keep_summary)
             nursery.start_soon(_report_disk_errors, member)
             nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
-            nursery.start_soon(self.link.run, member)
+            nursery.start_soon(run_link)
             await self._closing.wait()
             with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
                 await self.link.flush()
@@ -257,7 +267,7 @@ class Session:
 
     def _should_leave(self) -> bool:
         """Return whether to ask the others for a departure. A player who closes during a match keeps the seat."""
-        if self.link.paused or self.link.latest is None:
+        if self.link.paused or self.link.latest is None or self.link.misfit:
             return False
         room = self.link.latest[0]
         return self._is_leaving or room.phase != "playing" or room.find(self.link.id) not in room.players

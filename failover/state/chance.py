@@ -25,8 +25,6 @@ class Chance:
     can influence the numbers.
     """
 
-    __slots__ = ("_drawn", "_seed")
-
     def __init__(self, *seed: object) -> None:
         self._seed = seed
         self._drawn = 0

@@ -89,6 +89,8 @@ class StateMachine(Protocol[View]):
       reads it at each admission, so it may be a property.
     - `refuse_join() -> str | None`: called on the host before it admits a new member, possibly several times.
       Return a sentence for the player to refuse the joiner, or None to admit it. It must not change the state.
+    - `refuse_joiner(name: str, oldest_version: int, version: int) -> str | None`: like `refuse_join`, for a
+      decision that depends on the joiner's name or on the versions that it supports. It is called first.
 
     After `continue_alone`, a side that has confirmed no move joins the other side's game by itself (see
     docs/how-to/go-on-alone.md). Every command counts as a move, unless you define this method:

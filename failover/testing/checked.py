@@ -71,6 +71,11 @@ class Checked(Generic[View]):
         refuse_join = getattr(self._machine, "refuse_join", None)
         return None if refuse_join is None else refuse_join()
 
+    def refuse_joiner(self, name: str, oldest_version: int, version: int) -> str | None:
+        """Return the wrapped state machine's reason to refuse this joiner, or None if it has none."""
+        refuse_joiner = getattr(self._machine, "refuse_joiner", None)
+        return None if refuse_joiner is None else refuse_joiner(name, oldest_version, version)
+
     def _migrate(self, version: int) -> None:
         for machine in (self._machine, self._copy):
             machine.migrate(version)  # type: ignore[attr-defined]

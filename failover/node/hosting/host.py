@@ -72,6 +72,13 @@ class Host(Generic[View]):
         """The cluster's shared clock, in seconds. It never decreases, and it pauses while there is no host."""
         return self._session.time_us(self._session.context.loop.clock()) / 1_000_000
 
+    @property
+    def version(self) -> int:
+        """The version of the rules that the cluster uses. Commands that are proposed now get at least this one."""
+        info = self._session.context.replica.cluster_info
+        assert info is not None
+        return info.version
+
     def is_running(self) -> bool:
         """Return whether this member is still the host. Any thread may call this."""
         return self._session.is_running()

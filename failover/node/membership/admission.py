@@ -33,18 +33,25 @@ def application_mismatch(replica: Replica, addresses: tuple[str, ...]) -> str | 
     return f"This invitation is for a different game{which}."
 
 
-def refusal_reason(context: NodeContext, joiner: MemberInfo) -> str | None:
+def refusal_reason(context: NodeContext, joiner: MemberInfo, wrong_version: str | None) -> str | None:
     """Return the reason why the host's state machine refuses a new member, or None if it may join.
 
-    A bug in `refuse_join` or `max_members` refuses the joiner and is logged. Stopping the member instead would let
+    `wrong_version` is the library's own objection to the joiner's versions, if it has one.
+
+    A bug in the state machine's methods refuses the joiner and is logged. Stopping the member instead would let
     the joiner's retries stop one host after another.
     """
-    if context.replica.application_id and starts_differently(context.replica, joiner):
-        return DIFFERENT_START
+    replica, name, versions = context.replica, joiner.sanitized().name, joiner.versions
     try:
-        return _ask_machine(context)
+        return (
+            _ask(replica.machine, "refuse_joiner", name, versions.oldest, versions.newest)
+            or wrong_version
+            or (DIFFERENT_START if replica.application_id and starts_differently(replica, joiner) else None)
+            or _ask(replica.machine, "refuse_join")
+            or _lack_of_space(context)
+        )
     except Exception:
-        log.exception("refusing %s because refuse_join or max_members failed", joiner.sanitized().name)
+        log.exception("refusing %s because refuse_join or max_members failed", name)
         return "The game could not admit you because of an error on the host."
 
 
@@ -62,13 +69,17 @@ def starts_differently(replica: Replica, joiner: MemberInfo) -> bool:
     )
 
 
-def _ask_machine(context: NodeContext) -> str | None:
+def _ask(machine: object, method: str, *arguments: object) -> str | None:
+    refuse = getattr(machine, method, None)
+    if refuse is None or (reason := refuse(*arguments)) is None:
+        return None
+    if not isinstance(reason, str):
+        raise TypeError(f"{method} must return a string or None, got {reason!r:.80}")
+    return reason[:REASON_SIZE_MAX].encode(errors="replace").decode() or "The game is not accepting players."
+
+
+def _lack_of_space(context: NodeContext) -> str | None:
     machine, cluster_info = context.replica.machine, context.replica.cluster_info
-    refuse_join = getattr(machine, "refuse_join", None)
-    if refuse_join is not None and (reason := refuse_join()) is not None:
-        if not isinstance(reason, str):
-            raise TypeError(f"refuse_join must return a string or None, got {reason!r:.80}")
-        return reason[:REASON_SIZE_MAX].encode(errors="replace").decode() or "The game is not accepting players."
     limit, membership = max_members_of(machine), context.loop.engine.view.membership
     assert cluster_info is not None and membership is not None
     if limit is not None and len(cluster_info.members.keys() - membership.witnesses) >= limit:

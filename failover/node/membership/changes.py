@@ -303,11 +303,8 @@ class MembershipChanges:
         wrong_version = incompatibility(action.info.versions, cluster_info.version, cluster_info.level)
         if isinstance(action, AdmitWitness) or action.info.member in cluster_info.former:
             return wrong_version
-        return (
-            admission.application_mismatch(self._replica, action.info.addresses)
-            or wrong_version
-            or admission.refusal_reason(self._context, action.info)
-        )
+        mismatch = admission.application_mismatch(self._replica, action.info.addresses)
+        return mismatch or admission.refusal_reason(self._context, action.info, wrong_version)
 
     def _has_other_witness(self, joiner: MemberId) -> bool:
         """Return whether the cluster has a witness (tie-breaking voter) other than the joiner.

@@ -43,9 +43,13 @@ class SimulatedRoom:
         def on_bug(name: str, error: Exception) -> None:
             self._bugs.append((name, error))
 
+        async def call(function: Callable[[], object]) -> object:  # threads do not work in virtual time
+            await trio.lowlevel.checkpoint()
+            return function()
+
         return Program(
             machine=partial(RoomMachine, self._schema, on_bug),
-            serve=partial(serve, self._schema, on_bug=on_bug),
+            serve=partial(serve, self._schema, partial(on_bug, "migrate"), on_bug=on_bug, call=call),
             play=self._run_player,
             settings=settings,
         )
@@ -54,11 +58,11 @@ class SimulatedRoom:
         """Report any bug in the game's code, and pass the game's state to `check` if a match has started."""
         self._raise_bug()
         if check is not None and machine.room.match:
-            check(self._schema.state.copy(machine.room.game))
+            check(self._schema.load(machine.room))
 
     @contextmanager
     def seeded(self, seed: int) -> Iterator[None]:
-        """Seed the `random` module for one run, because `Game.run_on_host` is allowed to use it."""
+        """Seed the `random` module for one run, so that the seed also replays a game that uses it."""
         previous = random.getstate()
         random.seed(seed)
         try:
@@ -72,7 +76,7 @@ class SimulatedRoom:
             raise Violation(f"{name} raised {type(error).__name__}: {error}") from error
 
     async def _run_player(self, member: Member[Any], rng: random.Random) -> None:
-        link = Link(trio.current_time)
+        link = Link(self._schema, trio.current_time)
         room: Room[Any] = Room(self._schema, link, lambda is_leaving: None)
         link.attach(member)
 

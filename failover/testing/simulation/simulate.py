@@ -74,8 +74,8 @@ def simulate(
 ) -> Report:
     """Run an application on a simulated cluster, inject faults, and check the library's guarantees.
 
-    Each run uses virtual time and is fully determined by its seed. The first seed runs twice, to check that your
-    code is deterministic.
+    Each run uses virtual time and is fully determined by its seed. Except for a `Game`, the first seed runs
+    twice, to check that your code is deterministic.
 
     A run starts with a fault phase. Processes crash, pause and restart, and network links fail in one or both
     directions. Disks stall, fill up, or lose unsynced writes in a crash. Clocks drift, and members join and leave.
@@ -87,6 +87,9 @@ def simulate(
     ready for every match, and an exception in the game's code fails the run. In that case, `play` is a plain
     function. It is called a few times per second during a match, with the player's `Room` and a `random.Random`.
     `check` receives the game's state, and `members` is adjusted to the game's limits.
+
+    A game need not be deterministic, but its seeds replay exactly only if it does not depend on the system clock.
+    The `random` module is seeded for each run.
 
     Any other code must follow these rules:
 
@@ -166,7 +169,7 @@ def simulate(
     report = Report()
     for seed in seeds:
         outcome = run(seed)
-        if report.runs == 0 and run(seed) != outcome:
+        if room is None and report.runs == 0 and run(seed) != outcome:
             raise Violation(
                 f"two runs of seed {seed} differ; make sure that your code does not use the `random` "
                 "module, read a system clock, or iterate over a set"

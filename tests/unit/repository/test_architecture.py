@@ -46,6 +46,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
     "rooms": (
         "failover.rooms",
         "failover.machines.coding",
+        "failover.node.recovery.replay",
         "failover.node.runtime.loop_thread",
         "failover.node.runtime.trio_tools",
     ),
@@ -74,6 +75,7 @@ SHARED_WITNESS = ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_
 # file system of a storage file are properties of the real file, and are salted so that they do not identify the
 # computer. The command supervisor and the watchdog are separate processes that run without the rest of the
 # library. Saved rooms get random file names, and expire by their files' modification times.
+# `ctx.random` inherits the methods of `random.Random`, but draws its numbers from `Chance`.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -86,6 +88,7 @@ KNOW_THE_WORLD = {
         "storage/sqlite_file",
         "storage/file_location",
         "storage/scanned_files",
+        "rooms/game",
         "rooms/saved",
         "service/command_supervisor",
         "net/sockets",

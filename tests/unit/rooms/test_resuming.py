@@ -13,7 +13,6 @@ import trio
 from failover import NotAdmitted, StorageCorrupt, StorageInUse, Unreachable, WrongVersion
 from failover.net.tickets import Ticket
 from failover.rooms import codes, saved_rooms
-from failover.rooms.machine import RoomMachine
 from failover.rooms.session import Session
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 from tests.unit.rooms.support.players import Party
@@ -179,8 +178,7 @@ async def test_a_damaged_room_is_reported_instead_of_taking_a_second_seat(party)
 # --- versions ---
 
 
-async def test_an_update_resumes_older_rooms_and_records_its_version_once_connected(party, monkeypatch):
-    monkeypatch.setattr(RoomMachine, "oldest_version", 1, raising=False)
+async def test_an_update_resumes_older_rooms_and_records_its_version_once_connected(party):
     laptops = await party.match(names=TWO)
     code, ticket = laptops[0].room.code, laptops[0].room.ticket
     await close(*laptops)

@@ -14,14 +14,12 @@ from failover.rooms import (
     HostMigrated,
     InvalidMove,
     MoveRejected,
-    OutOfSync,
     Paused,
     PhaseChanged,
     PlayerChanged,
     Resumed,
     RoomClosed,
     StateChanged,
-    move,
     saved_rooms,
 )
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
@@ -356,19 +354,6 @@ async def test_the_host_hook_runs_on_one_computer_during_a_match_and_survives_bu
     assert len(BotDiary.running) == 1
     await ben.room.send(Diary.finish)
     await until(lambda: BotDiary.running == [])
-
-
-class Drifting(Diary):
-    @move
-    def drift(self, journal, ctx):
-        journal.lines.append(os.urandom(4).hex())
-
-
-async def test_nondeterministic_rules_are_reported(party):
-    ada, ben, _ = await party.match(Drifting)
-    for _ in range(40):
-        await ada.room.send(Drifting.drift)
-    await ben.until(lambda room: ben.seen(OutOfSync) == [OutOfSync()])
 
 
 async def test_the_event_iterator_ends_when_the_room_is_closed(party, nursery):

@@ -1,4 +1,4 @@
-"""Moves, timers, hooks and seats, tested through `LocalRoom` and the room's state machine."""
+"""Moves, timers, hooks and seats, tested through `LocalRoom` and a room's referee and state machine."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover import Context, Epoch, UsageError
+from failover import UsageError
 from failover.rooms import Game, InvalidMove, LocalRoom, move, timer
 from failover.rooms.conversion import encode
-from failover.rooms.machine import RoomMachine, parse_reply
+from failover.rooms.machine import RoomMachine
 from failover.rooms.schema import schema_of
+from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 
 NAMES = ["Ada", "Ben", "Cyn"]
@@ -160,29 +161,10 @@ class Careless(Game[dict]):
         ctx.start_timer(self.again, 0)
 
 
-def test_a_local_room_detects_the_random_module():
-    with pytest.raises(AssertionError, match=r"must use ctx\.random"):
-        LocalRoom(Careless, NAMES).send(0, Careless.roll)
-
-
-class Driver:
-    """Applies commands to a room's state machine, as a member does."""
-
-    def __init__(self, game, names=("Ada", "Ben"), *, starts=True):
-        self.machine, self.index, self.time = RoomMachine(schema_of(game)), 0, 0.0
-        self.apply(["members", [(name.encode(), name, True) for name in names]], None)
-        if starts:
-            self.apply(["start"])
-
-    def apply(self, command, sender=b"Ada"):
-        self.index += 1
-        data = command if isinstance(command, bytes) else encode(command)
-        return parse_reply(self.machine.apply(data, Context(self.index, Epoch(bytes(16), 1), sender, self.time)))[
-            1
-        ]
-
-    def move(self, name, **arguments):
-        return self.apply(["move", self.machine.room.match, name, encode(arguments)])
+def test_the_rules_can_use_the_random_module():
+    room = LocalRoom(Careless, NAMES)
+    room.send(0, Careless.roll)
+    assert 0 <= room.state["die"] < 1
 
 
 @pytest.mark.parametrize(
@@ -223,9 +205,9 @@ def test_a_failing_timer_is_logged_once_and_does_not_reject_the_next_move(caplog
     driver.move("set_alarm", seconds=1, label="bug")
     driver.time = 2.0
     assert [driver.move("write", text="a"), driver.move("write", text="b")] == [None, None]
-    assert driver.machine.room.game["lines"] == ["Ada: a", "Ada: b"]
+    assert driver.state.lines == ["Ada: a", "Ada: b"]
     assert [record.getMessage() for record in caplog.records] == [
-        "Diary.ring raised an exception; the match continues"
+        "Diary.ring raised an exception; the room stays open"
     ]
 
 
@@ -234,7 +216,7 @@ def test_a_timer_that_is_due_fires_before_a_late_move():
     driver.move("set_alarm", seconds=1, label="turn")
     driver.time = 1.5
     driver.move("write", text="late")
-    assert driver.machine.room.game["lines"] == ["ring turn", "Ada: late"]
+    assert driver.state.lines == ["ring turn", "Ada: late"]
 
 
 @pytest.mark.parametrize(
@@ -311,14 +293,18 @@ def test_a_failing_setup_leaves_the_room_in_the_lobby():
     assert (driver.machine.room.phase, driver.machine.room.match) == ("lobby", 0)
 
 
-def test_the_storage_format_of_a_room_is_unchanged():
+@pytest.mark.parametrize(
+    ("is_legacy", "digest"),
+    [(True, "7c8ac53c4e9b48bd9b0e65d32c27b7e7"), (False, "ad18493e988a4d2914ce5fc6ea0a406a")],
+)
+def test_the_storage_format_of_a_room_is_unchanged(is_legacy, digest):
     """Saved rooms contain these commands and this snapshot. If this test fails, write a migration."""
-    driver = Driver(Diary, starts=False)
+    driver = Driver(Diary, starts=False, is_legacy=is_legacy)
     for command in (["list"], ["add bot", "Bot"], ["ready", True], ["start"], ["tick"]):
         assert driver.apply(command) is None
     driver.move("set_alarm", seconds=1.5, label="turn")
     driver.apply(["bot", 2, 1, "write", encode({"text": "é"})], None)
-    assert driver.machine.digest().hex() == "7c8ac53c4e9b48bd9b0e65d32c27b7e7"
+    assert driver.machine.digest().hex() == digest
 
 
 @dataclass

@@ -1,0 +1,117 @@
+"""Runs `Game.run_on_host` during each match."""
+
+from __future__ import annotations
+
+import logging
+import types
+from collections.abc import Awaitable, Callable, Coroutine, Generator
+from functools import partial
+from typing import Any, TypeVar
+
+import trio
+
+from failover import Host, NotHost, OutcomeUnknown
+from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.game import InvalidMove, Player
+from failover.rooms.machine import RoomView
+from failover.rooms.proposer import Proposer
+from failover.rooms.referee import OnBug, parse_reply
+from failover.rooms.schema import Schema
+
+log = logging.getLogger("failover")
+
+RESTART_DELAY_S = 1.0
+BLOCKING_S = 0.5
+"""`run_on_host` is reported if it runs for this long without an `await`."""
+
+InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
+"""Calls a function without blocking the room, and returns its result."""
+in_thread: InThread = partial(trio.to_thread.run_sync, abandon_on_cancel=True)
+_T = TypeVar("_T")
+
+
+async def run_during_matches(
+    schema: Schema, host: Host[RoomView], proposer: Proposer, on_bug: OnBug, call: InThread
+) -> None:
+    """Start `Game.run_on_host` for each match, and cancel it when that match ends."""
+    while True:
+        phase, match = host.state.room.phase, host.state.room.match
+        async with trio.open_nursery() as nursery:
+            if phase == "playing":
+                nursery.start_soon(_run_hook, schema, _MatchHost(schema, host, proposer, match, call), on_bug)
+            while (host.state.room.phase, host.state.room.match) == (phase, match):
+                await host.state.rescheduled.wait()
+            nursery.cancel_scope.cancel()
+
+
+async def _run_hook(schema: Schema, host: _MatchHost, on_bug: OnBug) -> None:
+    name = schema.qualified("run_on_host")
+    while True:
+        try:
+            await _reporting_blocks(name, schema.game.run_on_host(host))
+        except* (NotHost, OutcomeUnknown):
+            pass  # this member has lost the host role, and the task is about to be canceled
+        except* InvalidMove as errors:
+            # A player or a timer can act just before a bot does, so a rejection is not necessarily a bug.
+            log.info("a move from run_on_host was rejected: %s", errors.exceptions[0])
+        except* Exception as errors:
+            on_bug(name, errors.exceptions[0])
+        else:
+            return
+        await trio.sleep(RESTART_DELAY_S)
+
+
+@types.coroutine
+def _reporting_blocks(name: str, coroutine: Coroutine[Any, Any, None]) -> Generator[Any, Any, None]:
+    """Await a coroutine, and log a warning the first time that one of its steps blocks the event loop."""
+    sent, has_warned = None, False
+    while True:
+        began = trio.current_time()
+        try:
+            request = coroutine.send(sent)  # trio sends errors as values too, and never calls `throw`
+        except StopIteration:
+            return
+        finally:
+            if (took := trio.current_time() - began) >= BLOCKING_S and not has_warned:
+                has_warned = True
+                log.warning(
+                    "%s blocked the room for %.1f s; wait with `await host.sleep(...)`, and run slow code with "
+                    "`await host.run_in_thread(...)`",
+                    name,
+                    took,
+                )
+        sent = yield request
+
+
+class _MatchHost:
+    """The implementation of `RoomHost` for one match."""
+
+    def __init__(
+        self, schema: Schema, host: Host[RoomView], proposer: Proposer, match: int, call: InThread
+    ) -> None:
+        self._schema, self._host, self._proposer, self._match, self._call = schema, host, proposer, match, call
+
+    @property
+    def state(self) -> Any:
+        return self._schema.load(self._host.state.room)
+
+    @property
+    def players(self) -> tuple[Player, ...]:
+        return self._host.state.room.players
+
+    async def sleep(self, seconds: float) -> None:
+        await trio.sleep(seconds)
+
+    async def run_in_thread(self, function: Callable[..., _T], /, *args: object, **kwargs: object) -> _T:
+        result: _T = await self._call(partial(function, *args, **kwargs))
+        return result
+
+    async def send(self, seat: int, method: Callable[..., Any], /, *args: object, **kwargs: object) -> Any:
+        if type(seat) is not int:
+            raise Mismatch(f"must be a seat number, got {type(seat).__name__}", "the first argument of host.send")
+        move = self._schema.find("move", method)
+        command = ["bot", seat, self._match, move.name, move.encode_arguments(args, kwargs)]
+        _, error, value = parse_reply(await self._proposer.commit(encode(command)))
+        if error is not None:
+            raise InvalidMove(error)
+        return move.result.load(value)

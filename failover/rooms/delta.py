@@ -1,0 +1,84 @@
+"""Computes and applies the difference between two encoded states.
+
+A delta is a list of pieces that are concatenated to form the new bytes. Each piece is either literal bytes, or
+`[start, size]`, which copies from the old bytes. Comparing encodings makes a delta exact: `1`, `1.0` and `True`
+have different encodings, a NaN has the same one as itself, and a dict's encoding includes its order.
+
+The search for matches is a heuristic. It affects only the size of the delta, and the time to compute it.
+"""
+
+from __future__ import annotations
+
+from failover import MalformedBytes
+
+Delta = list[bytes | tuple[int, int]]
+
+MATCH_MIN = 24
+"""The shortest run of bytes that is copied. Shorter runs are sent as literals."""
+STEP_MIN = 4
+NEARBY = 256
+"""How far from the expected position the search for a match starts. Most edits shift the data only a little."""
+FAR_SEARCHES_MAX = 64
+"""How often one delta may search all of the old bytes, which bounds the time for a state that changes a lot."""
+
+
+def diff(old: bytes, new: bytes) -> Delta:
+    """Return a delta that turns `old` into `new`."""
+    delta: Delta = []
+    source = at = done = far_searches = 0  # `new[at]` is compared with `old[source]`; `new[:done]` is in the delta
+    while len(anchor := new[at : at + MATCH_MIN]) == MATCH_MIN:
+        found = source if old.startswith(anchor, source) else _find_nearby(old, anchor, source)
+        if found < 0 and at - done >= MATCH_MIN and far_searches < FAR_SEARCHES_MAX:
+            far_searches += 1
+            found = old.find(anchor)
+        if found < 0:
+            step = max(STEP_MIN, (at - done) // 4)
+            source, at = source + step, at + step
+            continue
+        if at > done:
+            delta.append(new[done:at])
+        size = _match_size(old, found, new, at)
+        delta.append((found, size))
+        source, at = found + size, at + size
+        done = at
+    if done < len(new):
+        delta.append(new[done:])
+    return delta
+
+
+def patch_untrusted(old: bytes, delta: list[object], size_max: int) -> bytes:
+    """Return the result of applying a delta to `old`. Raises MalformedBytes if it is invalid or too large."""
+    pieces: list[bytes | memoryview] = []
+    for piece in delta:
+        match piece:
+            case bytes():
+                pieces.append(piece)
+            case [int(start), int(size)] if 0 <= start < start + size <= len(old):
+                pieces.append(memoryview(old)[start : start + size])
+            case _:
+                raise MalformedBytes("a delta has an invalid piece")
+    if sum(map(len, pieces)) > size_max:
+        raise MalformedBytes("the result of a delta is too large")
+    return b"".join(pieces)
+
+
+def _find_nearby(old: bytes, anchor: bytes, source: int) -> int:
+    """Return the position of the occurrence of `anchor` that is closest to `source`, or -1 if none is near."""
+    after = old.find(anchor, source, source + NEARBY)
+    before = old.rfind(anchor, max(0, source - NEARBY), source + MATCH_MIN)
+    return before if before >= 0 and (after < 0 or source - before < after - source) else after
+
+
+def _match_size(old: bytes, source: int, new: bytes, at: int) -> int:
+    """Return the length of the common prefix of `old[source:]` and `new[at:]`, by exponential search."""
+    view, size, step = memoryview(new)[at:], MATCH_MIN, 64
+
+    def matches() -> bool:
+        return size + step <= len(view) and old.startswith(view[size : size + step], source + size)
+
+    while matches():
+        size, step = size + step, step * 2
+    while step := step // 2:
+        if matches():
+            size += step
+    return size

@@ -1,0 +1,143 @@
+"""Runs commands on the host, and proposes the changes that result.
+
+The host does not wait for one change to be committed before it runs the next command. It works on the state as of
+its last proposal, which nothing else may read: players, bots and the clock see only the committed state. The
+working state ends with the host's session, and the next host runs the retried commands again.
+
+A move is applied exactly once because its change is the log entry that answers the request. A timer fires exactly
+once because the change that holds its effects also removes it.
+
+The library skips a committed entry if its sender has been removed or has restarted meanwhile. The changes that
+build on the skipped one then name the wrong revision, so every member rejects them. Their senders try again, and
+the host returns to the committed state.
+"""
+
+from __future__ import annotations
+
+import itertools
+import logging
+
+import trio
+
+from failover import Host, Overloaded, Request, WrongVersion
+from failover.rooms.conversion import encode
+from failover.rooms.game import RoomRandom
+from failover.rooms.machine import PROTOCOL_VERSION, TICK, RoomView, encode_change, encode_room, is_change
+from failover.rooms.migration import migrated
+from failover.rooms.referee import MOVE_PREFIX, OnBug, Referee
+from failover.rooms.schema import Schema
+from failover.rooms.state import RoomState
+
+log = logging.getLogger("failover")
+
+RETRY_S = 0.05
+
+
+class Proposer:
+    """Holds the working state for one period as host."""
+
+    def __init__(self, schema: Schema, host: Host[RoomView], on_bug: OnBug) -> None:
+        self._schema, self._host, self._referee = schema, host, Referee(schema, on_bug)
+        self._lock = trio.StrictFIFOLock()
+        self._draws = itertools.count()
+        self._working: tuple[RoomState, bytes] | None = None
+        """The state as of the last proposal and its encoding, or None under protocol 1."""
+        self._last_rejected = host.state.last_rejected
+        self._stays_legacy = False
+        self._members: object = None
+        """The member list that was proposed last, or None if this host has proposed nothing yet."""
+
+    async def answer(self, request: Request) -> None:
+        """Run a player's command, and propose its change."""
+        async with self._lock:
+            await self._catch_up()
+            if self._working is None and is_change(request.body):
+                request.refuse("The command is malformed.")
+            else:
+                await self._propose(request.body, request)
+
+    async def commit(self, command: bytes) -> bytes:
+        """Run one of the host's own commands, and return its reply once it is committed."""
+        while True:
+            async with self._lock:
+                await self._catch_up()
+                if self._working is None:
+                    return await self._commit_unchanged(command)
+                index, reply = await self._propose(command)
+            await self._wait_for(index)
+            if index not in self._host.state.rejected:
+                return reply
+
+    async def update(self) -> None:
+        """Propose whatever is due that no command asks for: a migration, or a change of the member list."""
+        async with self._lock:
+            await self._catch_up()
+
+    async def _catch_up(self) -> None:
+        host = self._host
+        is_agreed = host.version >= PROTOCOL_VERSION and not self._stays_legacy
+        if host.state.last_rejected != self._last_rejected or (self._working is None and is_agreed):
+            await self._start_from_committed_state()
+        # This comes before every command, so that a player's arrival precedes their first command.
+        members = [(each.id, each.name, each.is_connected) for each in host.members if not each.is_witness]
+        if members != self._members:
+            await self._propose(encode(["members", members]))
+            self._members = members
+
+    async def _start_from_committed_state(self) -> None:
+        host = self._host
+        if self._members is not None:  # wait until all of this host's proposals have been applied
+            await self._commit_unchanged(TICK)
+        view, self._members = host.state, ()
+        try:
+            room = migrated(self._schema, view.room)
+        except WrongVersion as error:
+            if not view.room.is_legacy:
+                raise
+            log.warning("the room still has to replay its moves whenever it is opened: %s", error)
+            self._stays_legacy = True
+            return
+        encoded = view.encoded
+        if room is not view.room:
+            # A change from protocol 1 replaces everything, so that it does not depend on replaying the old moves.
+            base, old = (None, b"") if view.room.is_legacy else (view.room.revision, view.encoded)
+            encoded = encode_room(room)
+            await self._wait_for(await self._append(encode_change(base, old, encoded, b""), None))
+        self._working, self._last_rejected = (room, encoded), view.last_rejected
+
+    async def _propose(self, command: bytes, request: Request | None = None) -> tuple[int, bytes]:
+        """Run a command and propose its change. Return the log index and the reply."""
+        if self._working is None:
+            return await self._append([command], request), b""
+        (before, old), sender, time = self._working, request.sender if request else None, self._host.time
+        random = RoomRandom(self._host.epoch, next(self._draws), time)
+        room, reply = self._referee.run(before, command, sender, time, random)
+        new = encode_room(room)
+        change = encode_change(
+            before.revision, old, new, reply, command if command.startswith(MOVE_PREFIX) else b""
+        )
+        index = await self._append(change, request)
+        self._working = room, new
+        return index, reply
+
+    async def _wait_for(self, index: int) -> None:
+        while self._host.state.index < index:
+            await self._host.state.changed.wait()
+
+    async def _append(self, commands: list[bytes], request: Request | None) -> int:
+        """Propose commands, the last of which answers `request`. If this is canceled, they have no effect."""
+        for number, command in enumerate(commands, 1):
+            while True:
+                try:
+                    index = self._host.propose(command, request if number == len(commands) else None)
+                    break
+                except Overloaded:
+                    await trio.sleep(RETRY_S)
+        return index
+
+    async def _commit_unchanged(self, command: bytes) -> bytes:
+        while True:
+            try:
+                return await self._host.commit(command)
+            except Overloaded:
+                await trio.sleep(RETRY_S)

@@ -1,0 +1,57 @@
+"""Runs commands against a room's state machine without a cluster."""
+
+from __future__ import annotations
+
+from failover import Context, Epoch
+from failover.rooms.conversion import encode
+from failover.rooms.game import RoomRandom
+from failover.rooms.machine import PROTOCOL_VERSION, RoomMachine, encode_change, encode_room
+from failover.rooms.migration import migrated
+from failover.rooms.referee import Referee, parse_reply
+from failover.rooms.schema import schema_of
+
+EPOCH = Epoch(bytes(16), 1)
+
+
+class Driver:
+    """Plays the host, which computes each change, and a member, which applies it."""
+
+    def __init__(self, game, names=("Ada", "Ben"), *, starts=True, is_legacy=False):
+        self.schema, self.is_legacy = schema_of(game), is_legacy
+        self.machine, self.index, self.time = RoomMachine(self.schema), 0, 0.0
+        self.members(*names)
+        if starts:
+            self.apply(["start"])
+
+    @property
+    def room(self):
+        return self.machine.room
+
+    @property
+    def state(self):
+        return self.schema.load(self.room)
+
+    def change(self, command, sender=b"Ada"):
+        """Return the log entries for a command, without applying them."""
+        data = command if isinstance(command, bytes) else encode(command)
+        if self.is_legacy:
+            return [data]
+        random = RoomRandom(EPOCH, self.index + 1, self.time)
+        room, reply = Referee(self.schema).run(migrated(self.schema, self.room), data, sender, self.time, random)
+        base = None if self.room.is_legacy else self.room.revision
+        return encode_change(base, self.machine.view().encoded, encode_room(room), reply)
+
+    def commit(self, entry, sender=None):
+        self.index += 1
+        version = 1 if self.is_legacy else PROTOCOL_VERSION
+        return self.machine.apply(entry, Context(self.index, EPOCH, sender, self.time, version))
+
+    def apply(self, command, sender=b"Ada"):
+        """Run and apply a command, and return its error message, if any."""
+        return parse_reply([self.commit(entry, sender) for entry in self.change(command, sender)][-1])[1]
+
+    def members(self, *names, away=()):
+        self.apply(["members", [(name.encode(), name, name not in away) for name in names]], None)
+
+    def move(self, name, **arguments):
+        return self.apply(["move", self.room.match, name, encode(arguments)])
