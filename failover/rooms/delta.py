@@ -18,6 +18,8 @@ MATCH_MIN = 24
 STEP_MIN = 4
 NEARBY = 256
 """How far from the expected position the search for a match starts. Most edits shift the data only a little."""
+LONG = 1024
+"""Repetitive data has short matches everywhere. After several in a row, a match of this size is searched for."""
 FAR_SEARCHES_MAX = 64
 """How often one delta may search all of the old bytes, which bounds the time for a state that changes a lot."""
 
@@ -25,12 +27,16 @@ FAR_SEARCHES_MAX = 64
 def diff(old: bytes, new: bytes) -> Delta:
     """Return a delta that turns `old` into `new`."""
     delta: Delta = []
-    source = at = done = far_searches = 0  # `new[at]` is compared with `old[source]`; `new[:done]` is in the delta
+    far_searches = short_matches = 0
+    source = at = done = 0  # `new[at]` is compared with `old[source]`; `new[:done]` is in the delta
     while len(anchor := new[at : at + MATCH_MIN]) == MATCH_MIN:
         found = source if old.startswith(anchor, source) else _find_nearby(old, anchor, source)
         if found < 0 and at - done >= MATCH_MIN and far_searches < FAR_SEARCHES_MAX:
             far_searches += 1
             found = old.find(anchor)
+        if found >= 0 and short_matches in (4, 16, 64, 256) and far_searches < FAR_SEARCHES_MAX:
+            far_searches += 1
+            found = far if (far := old.find(new[at : at + LONG])) >= 0 else found
         if found < 0:
             step = max(STEP_MIN, (at - done) // 4)
             source, at = source + step, at + step
@@ -40,7 +46,7 @@ def diff(old: bytes, new: bytes) -> Delta:
         size = _match_size(old, found, new, at)
         delta.append((found, size))
         source, at = found + size, at + size
-        done = at
+        done, short_matches = at, (short_matches + 1 if size < LONG else 0)
     if done < len(new):
         delta.append(new[done:])
     return delta

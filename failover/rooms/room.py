@@ -168,9 +168,9 @@ class Room(Generic[View]):
         If the room uses a relay, the code has three groups, as in T9XB-K7QF-3MDA, and also works over the
         internet. Its last two groups are the code for the local network.
 
-        The code stays valid when the host changes. It is replaced after a kick, a day or 64 uses, and when
-        everyone has closed the room. Earlier codes still reopen a player's saved room. It is empty while the room is connecting. If this computer cannot offer short
-        codes, the value is the ticket.
+        The code stays valid when the host changes. It is replaced after a kick, a day or 64 uses, but earlier
+        codes still reopen a player's saved room. It is empty while the room is connecting. If this computer cannot
+        offer short codes, the value is the ticket.
         """
         return self._link.code or self._link.ticket
 

@@ -135,7 +135,7 @@ class Schema:
         return dataclasses.replace(room, game=data, shape=self.state.shape)
 
     def _report_shared(self, first: str, second: str) -> None:
-        if (fields := re.sub(r"\[.*?\]", "[]", f"{first} {second}")) not in self._reported:
+        if (fields := re.sub(r"\[\d+\]", "[]", f"{first} {second}")) not in self._reported:
             self._reported.add(fields)
             log.warning(
                 "%s and %s of %s are the same object, but each field is stored separately, so a later change to "

@@ -34,6 +34,7 @@ class Sizes:
     paced_s: float = 15.0
     http_s: int = 5
     grown_commits: int = 300_000
+    room_moves: int = 20_000
     stored_entries: int = 1_000_000
     state_bytes: int = 64 << 20
     rival_latencies: int = 50
@@ -57,6 +58,7 @@ class Sizes:
             paced_s=2.0,
             http_s=1,
             grown_commits=20_000,
+            room_moves=200,
             stored_entries=20_000,
             state_bytes=1 << 20,
             rival_latencies=5,

@@ -1,8 +1,8 @@
-"""Measures what a room adds to a request, and the cost of polling an idle room.
+"""Measures what a room adds to a request, the cost of polling, and how a long game affects joining and resuming.
 
 Each process runs a raw member and a room, both with storage files. The player who joined last alternates between
-batches of raw requests and moves, so that both see the same background noise. One member shows the work that each
-computer does. Three members add the network, but they compete for this computer's cores.
+batches of raw requests and moves, so that both see the same background noise. One member shows the work that the
+host does. Three members add the network, but they compete for this computer's cores.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Any
 
 import failover
 from failover.machines import Rules
-from failover.rooms import Game, GameContext, Room, create_room, join_room, move
+from failover.rooms import Game, GameContext, Room, create_room, join_room, move, resume_room, saved_rooms
 from failover.rooms.conversion import Converter, encode
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.children import Child
@@ -29,7 +29,8 @@ from tests.benchmarks.report import Row, at_most
 from tests.support.waiting import DEADLINE_S, wait_for
 
 MODULE = "tests.benchmarks.rooms"
-GOALS_MS = {10_000: 1.0, 100_000: 10.0}
+GOALS_MS = {10_000: 1.0, 100_000: 8.0, 1_000_000: 100.0}
+SHORT_GAME, REPEATS = 20, 9
 BATCH = 25
 SHAPES = ("numbers", "dataclasses")
 
@@ -87,7 +88,25 @@ class Empty(Rules):
 def rooms(bench: Bench) -> list[Row]:
     """Measure moves with states of each size and shape, and an idle poll."""
     bench.say("rooms: a move against a raw request")
-    return [*_measure(bench, ["Ada"], "one member"), *_measure(bench, ["Ada", "Ben", "Cyn"], "three members")]
+    return [
+        *_measure(bench, ["Ada"], "one member"),
+        *_measure(bench, ["Ada", "Ben", "Cyn"], "three members"),
+        *_measure_history(bench),
+    ]
+
+
+def _measure_history(bench: Bench) -> list[Row]:
+    moves, rows = bench.sizes.room_moves, []
+    with bench.storages("sqlite") as folder, Child(MODULE, {"name": "Ada", "folder": str(folder)}) as player:
+        took = player.ask("history", seconds=500, moves=moves)
+    for action in ("joining", "resuming"):
+        short, long = took[action]
+        rows += [
+            Row(name=f"room: {action} after {SHORT_GAME} moves", value=short, unit="ms"),
+            Row(name=f"room: {action} after {moves:,} moves", value=long, unit="ms"),
+            Row(name=f"room: {action}, long game to short", value=long / short, unit="x", goal=at_most(1.5)),
+        ]
+    return rows
 
 
 def _measure(bench: Bench, names: list[str], label: str) -> list[Row]:
@@ -99,8 +118,8 @@ def _measure(bench: Bench, names: list[str], label: str) -> list[Row]:
             options = player.wait(0) | options
         for size, goal in GOALS_MS.items():
             for shape in SHAPES:
-                count = bench.sizes.disk_latencies // 4
-                took = player.ask("moves", shape=shape, size=size, count=count, voters=len(names))
+                count = bench.sizes.disk_latencies // (4 if size < 1_000_000 else 16)
+                took = player.ask("moves", seconds=300, shape=shape, size=size, count=count, voters=len(names))
                 name = f"room, {label}: extra latency, {size // 1000} kB of {shape}"
                 rows.append(Row(name=name, value=took["move"] - took["raw"], unit="ms", goal=at_most(goal)))
         idle_us = player.ask("idle")["us"]
@@ -123,6 +142,34 @@ def _time_moves(member: Any, room: Room[Any], shape: str, size: int, count: int)
     return {kind: statistics.median(samples) for kind, samples in took.items()}
 
 
+def _time_history(moves: int) -> dict[str, list[float]]:
+    """Join and resume a short and a long game alternately, and return the median times in milliseconds."""
+    games = [type(name, (Strategy,), {"id": name}) for name in ("short", "long")]
+    took: dict[str, list[list[float]]] = {"joining": [[], []], "resuming": [[], []]}
+
+    def play(room: Room[Any], count: int) -> None:
+        for _ in range(count):
+            room.send(Strategy.step).result(DEADLINE_S)
+
+    def timed(samples: list[float], opener: Any, *args: object, **options: object) -> Any:
+        began = time.perf_counter()
+        room = opener(*args, bind="127.0.0.1", **options)
+        samples.append((time.perf_counter() - began) * 1000)
+        return room
+
+    for game, count in zip(games, (SHORT_GAME, moves), strict=True):
+        with timed([], create_room, game, name="Ada") as room:
+            room.start()
+            room.send(Strategy.fill, "dataclasses", 10_000)
+            play(room, count)
+    for _ in range(REPEATS):
+        for is_long, game in enumerate(games):
+            with timed(took["resuming"][is_long], resume_room, game, saved_rooms(game)[0]) as room:
+                play(room, is_long * 137)  # so that the samples cover different distances from the last snapshot
+                timed(took["joining"][is_long], join_room, game, room.ticket, name="Ben").leave()
+    return {action: [statistics.median(each) for each in samples] for action, samples in took.items()}
+
+
 def _play(name: str, folder: str, raw_ticket: str = "", room_ticket: str = "", **_: object) -> None:
     os.environ["FAILOVER_ROOMS"] = folder
     local: dict[str, Any] = {"name": name, "bind": "127.0.0.1"}
@@ -140,6 +187,8 @@ def _play(name: str, folder: str, raw_ticket: str = "", room_ticket: str = "", *
                 lambda n=request["voters"]: sum(m.votes for m in member.status().result().members) == n, "voters"
             )
             result = _time_moves(member, room, request["shape"], request["size"], request["count"])
+        elif request["do"] == "history":
+            result = _time_history(request["moves"])
         else:
             samples = timeit.repeat(lambda: (room.poll(), room.view), number=1000, repeat=21)
             result = {"us": statistics.median(samples) * 1000}

@@ -278,3 +278,83 @@ window.Window.draw = draw_and_click
 threading.Thread(target=read, daemon=True).start()
 window.main(*sys.argv[1:])
 """
+
+
+TALLY = Path(__file__).parent / "programs" / "tally_room.py"
+
+
+def take_turns(game, numbers, move, first, count):
+    for total, number in zip(range(first, first + count), itertools.cycle(numbers)):
+        game.type(number, move)
+        game.expect(number, f"^{move} {total}$")
+
+
+def shared_state(game, numbers):
+    for number in numbers:
+        game.type(number, "show")
+    (state,) = {game.expect(number, "State: (.*)")[1] for number in numbers}
+    assert state.startswith("True"), "the members' states differ"
+    return state
+
+
+def test_rules_that_are_not_deterministic_survive_a_killed_host(terminals, observer, monkeypatch):
+    game, code = terminals(TALLY), []
+    for number, name in enumerate(["Ada", "Ben", "Cyn"]):
+        monkeypatch.setenv("PYTHONHASHSEED", str(number + 1))
+        game.start(name, *code)
+        code = [game.expect(number, r"Room code: (\S+)")[1]]
+        if number == 0:
+            game.type(0, "ready")
+            game.expect(0, "None")
+    take_turns(game, range(3), "scramble", 1, 20)
+    before = shared_state(game, range(3))
+    survivors = game.kill(observer.wait_for_host().pid)
+    take_turns(game, survivors, "scramble", 21, 20)
+    assert shared_state(game, survivors).startswith(before[:-1])
+
+
+@pytest.fixture
+def start_old(tmp_path, monkeypatch):
+    """Return a function that starts a program with the library of release 0.2.0."""
+    archive = subprocess.run(
+        ["git", "archive", "b3402e4a", "failover"], cwd=ROOT, capture_output=True, check=False
+    )
+    if archive.returncode:
+        pytest.skip("needs a clone with the project's history")
+    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
+
+    def start(game, *arguments):
+        with monkeypatch.context() as patch:
+            patch.setenv("PYTHONPATH", str(tmp_path))
+            game.start(*arguments)
+
+    return start
+
+
+def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old):
+    game = terminals(TALLY)
+    start_old(game, "Ada")
+    code = game.expect(0, r"Room code: (\S+)")[1]
+    game.type(0, "ready")
+    game.expect(0, "None")
+    for number, name in ((1, "Ben"), (2, "Cyn")):
+        game.start(name, code)
+        game.expect(number, "Room code")
+    take_turns(game, range(3), "roll", 1, 40)
+    before = shared_state(game, range(3))
+    game.running[0].stdin.close()
+    assert game.running[0].wait(DEADLINE_S) == 0
+    start_old(game, "Dev", code)  # now a new host serves an old member
+    game.expect(3, "Room code")
+    take_turns(game, (1, 2, 3), "roll", 41, 40)
+    shared_state(game, (1, 2, 3))
+    game.running[3].stdin.close()
+    assert game.running[3].wait(DEADLINE_S) == 0
+    for number, name in ((4, "Ada"), (5, "Dev")):
+        game.start(name, code)
+        game.expect(number, "Room code")
+    take_turns(game, (1, 2, 4, 5), "roll", 81, 40)
+    start_old(game, "Eve", code)
+    game.expect(6, "Refused: .*older failover library than this room. You must update.")
+    take_turns(game, (1, 2, 4, 5), "scramble", 1, 40)
+    assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])

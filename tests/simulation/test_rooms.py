@@ -1,7 +1,7 @@
-"""Runs the example games through `simulate`, and audits what their code saw on every computer.
+"""Runs games through `simulate`, and audits what their code did on every host.
 
-The simulator itself checks that the members' states agree. The audit below records the calls to the game by log
-index, and compares them with what the players sent and with the timers that the game started.
+The simulator itself checks that the members' states agree. The audit below records the calls to the game that led
+to each committed change, and compares them with what the players sent and with the timers that the game started.
 """
 
 from __future__ import annotations
@@ -9,20 +9,24 @@ from __future__ import annotations
 import functools
 import importlib.util
 import itertools
+import os
+import random
 import sys
+import time
 from collections import Counter, defaultdict
 from pathlib import Path
 
 import pytest
 
 from failover import UsageError
-from failover.rooms import PlayerChanged, Room, move
+from failover.rooms import Game, PlayerChanged, Room, move, timer
 from failover.rooms.context import CallContext
 from failover.rooms.conversion import decode_untrusted
 from failover.rooms.link import Link
-from failover.rooms.machine import RoomMachine
+from failover.rooms.machine import NOT_APPLIED, RoomMachine
+from failover.rooms.proposer import Proposer
+from failover.rooms.referee import Referee
 from failover.testing import Violation, simulate
-from tests.support.tiers import long
 from tests.unit.rooms.support.games import Diary
 
 EXAMPLES = Path(__file__).parents[2] / "docs" / "examples"
@@ -77,36 +81,93 @@ def quiz(monkeypatch):
     return module.Quiz, play, check
 
 
+class Chaos(Game[dict]):
+    """Uses everything that differs between computers. Each call appends a line that no other call can produce."""
+
+    id = "org.example.chaos"
+
+    def setup(self, ctx):
+        ctx.start_timer(self.ring, 0.5)
+        return {"lines": [os.urandom(8)], "words": {"ant", "bee", "cow", "doe"}}
+
+    @move
+    def act(self, state, ctx) -> bytes:
+        state["words"].add(f"word {random.randrange(20)}")
+        # A simulation is one process, so a new salt for each call stands in for another PYTHONHASHSEED.
+        salted = {f"{os.urandom(2).hex()}{word}" for word in state["words"]}
+        state["order"], state["at"] = [word[4:] for word in salted], time.time()
+        state["lines"].append(os.urandom(8))
+        return state["lines"][-1]
+
+    @timer
+    def ring(self, state, ctx):
+        state["lines"].append(os.urandom(8))
+        ctx.start_timer(self.ring, random.uniform(0.2, 1.0))
+
+
+def chaos(monkeypatch):
+    """Every view is a prefix of one history, which holds the value that each confirmed move returned."""
+    histories, replies = defaultdict(list), []
+
+    def check(state):
+        lines, longest = state["lines"], histories[state["lines"][0]]
+        assert lines[: len(longest)] == longest[: len(lines)], "a view showed a change that was later undone"
+        longest.extend(lines[len(longest) :])
+
+    def play(room, rng):
+        check(room.view)
+        for reply in [reply for sender, reply in replies if sender is room and reply.done()]:
+            replies.remove((room, reply))
+            if reply.exception() is None:
+                returned = reply.result()
+                assert room.view["lines"].count(returned) == 1
+        replies.append((room, room.send(Chaos.act)))
+
+    return Chaos, play, check
+
+
 class Audit:
-    """Records one run. The first member to apply an entry records it, and all others must repeat it exactly."""
+    """Records one run: what each host did for each of its proposals, and which of those were applied."""
 
     def __init__(self, monkeypatch):
         self.totals = Counter()
         self.reset()
         for kind, name, wrapper in (
             (RoomMachine, "apply", self._apply),
-            (RoomMachine, "_call", self._call),
+            (Proposer, "_propose", self._propose),
+            (Referee, "run", self._run),
+            (Referee, "_call", self._call),
             (CallContext, "start_timer", self._start_timer),
             (Link, "send", self._send),
         ):
             monkeypatch.setattr(kind, name, functools.partialmethod(_intercept, wrapper, getattr(kind, name)))
 
     def reset(self):
-        self.entries = {}
+        self.runs, self.proposed, self.applied = {}, {}, {}
         self.sent = defaultdict(list)
         self.seen = defaultdict(list)
 
     def _apply(self, original, machine, command, context):
-        self._calls = []
         reply = original(machine, command, context)
-        entry = (context.sender, context.time, command, self._calls, machine.room.phase)
-        assert self.entries.setdefault(context.index, entry) == entry
+        if reply != NOT_APPLIED:
+            self.applied[context.index] = context.epoch
         return reply
 
-    def _call(self, original, machine, name, player, arguments, move=None, time=None):
+    async def _propose(self, original, proposer, *args):
+        index, reply = await original(proposer, *args)
+        self.proposed[index, proposer._host.epoch] = self.runs[proposer._referee]
+        return index, reply
+
+    def _run(self, original, referee, room, command, sender, now, rng):
+        self._calls = []
+        result = original(referee, room, command, sender, now, rng)
+        self.runs[referee] = sender, now, decode_untrusted(command), self._calls
+        return result
+
+    def _call(self, original, referee, name, player, arguments, move=None, time=None):
         self._started = []
-        result = original(machine, name, player, arguments, move, time)
-        self._calls.append((name, player and player.id, time, self._started, machine.room.phase))
+        result = original(referee, name, player, arguments, move, time)
+        self._calls.append((name, player and player.id, time, self._started, referee._room.phase))
         return result
 
     def _start_timer(self, original, context, method, seconds):
@@ -121,7 +182,7 @@ class Audit:
         self.seen[room] += [event for event in room.poll() if isinstance(event, PlayerChanged)]
 
     def verify(self):
-        entries = [self.entries[index] for index in sorted(self.entries)]
+        entries = [self.proposed[key] for key in sorted(self.applied.items()) if key in self.proposed]
         self._verify_moves(entries)
         self._verify_timers(entries)
         self._verify_presence(entries)
@@ -129,13 +190,13 @@ class Audit:
     def _verify_moves(self, entries):
         """A process first sends a tick. Its next entries are its answered calls, and perhaps one in flight."""
         applied = defaultdict(list)
-        for sender, _, command, _, _ in entries:
-            if sender is not None and decode_untrusted(command) == ["tick"]:
+        for sender, _, command, _ in entries:
+            if sender is not None and command == ["tick"]:
                 applied[sender].append([])
             elif sender is not None:
-                applied[sender][-1].append(command)
+                applied[sender][-1].append(_without_match(command))
         for link, calls in self.sent.items():
-            commands = [call.command for call in calls]
+            commands = [_without_match(call.command) for call in calls]
             answered = sum(call.reply.done() and _was_answered(call.reply) for call in calls)
             options = commands[:answered], commands[: answered + 1]
             assert any(run in options for run in applied[link.id]), "a move was lost, repeated or reordered"
@@ -144,10 +205,10 @@ class Audit:
     def _verify_timers(self, entries):
         """Each example has one timer. It fires at its deadline, in the first entry that reaches the deadline."""
         deadline = None
-        for _, now, _, calls, _ in entries:
-            for name, player, time, started, phase in calls:
+        for _, now, _, calls in entries:
+            for name, player, at, started, phase in calls:
                 if player is None and name != "setup":
-                    assert time == deadline <= now, "a timer fired early, twice, or after it was restarted"
+                    assert at == deadline <= now, "a timer fired early, twice, or after it was restarted"
                     deadline = None
                     self.totals["timers"] += 1
                 deadline = None if phase == "over" else started[-1] if started else deadline
@@ -172,15 +233,31 @@ def _intercept(target, wrapper, original, *args, **kwargs):
     return wrapper(original, target, *args, **kwargs)
 
 
+def _without_match(command):
+    return command[2:] if command[0] == "move" else command
+
+
 def _was_answered(reply):
     return reply.exception() is None or type(reply.exception()).__name__ == "InvalidMove"
 
 
+MORE_SEEDS = [range(2, 4), *(range(n, n + 12) for n in range(4, 100, 12))]
+LONG_CASES = [
+    (tic_tac_toe, range(2)),
+    *itertools.product([eights, quiz, tic_tac_toe], MORE_SEEDS),
+    *((chaos, range(n, n + 11)) for n in range(2, 200, 11)),
+]
+
+
 @pytest.mark.parametrize(
-    "seeds", [range(2), *long(range(2, 4), *(range(n, n + 12) for n in range(4, 100, 12)))], ids=str
+    ("prepare", "seeds"),
+    [
+        *itertools.product([eights, quiz, chaos], [range(2)]),
+        *(pytest.param(*case, marks=pytest.mark.long) for case in LONG_CASES),
+    ],
+    ids=lambda value: getattr(value, "__name__", str(value)),
 )
-@pytest.mark.parametrize("prepare", [eights, quiz, *long(tic_tac_toe)])
-def test_an_example_survives_crashes_partitions_and_restarts(prepare, seeds, monkeypatch):
+def test_a_game_survives_crashes_partitions_and_restarts(prepare, seeds, monkeypatch):
     game, act, check = prepare(monkeypatch)
     audit = Audit(monkeypatch)
 

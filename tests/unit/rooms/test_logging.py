@@ -12,18 +12,9 @@ import trio
 import failover
 from failover.rooms import MovesDiscarded, log_filter, open_room
 from tests.unit.rooms.support.games import Diary
-from tests.unit.rooms.support.players import Party
 from tests.unit.support.world import virtual_surroundings
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
-
-
-@pytest.fixture
-async def party(nursery, rooms_folder):
-    party = Party(nursery)
-    yield party
-    for laptop in party.laptops:
-        await laptop.close()
 
 
 def warnings(caplog):

@@ -12,7 +12,6 @@ import trio
 
 from failover.rooms import InvalidMove, MovesDiscarded, Paused, Split, SplitEnded, saved_rooms
 from tests.unit.rooms.support.games import Diary
-from tests.unit.rooms.support.players import Party
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
 
@@ -117,14 +116,6 @@ class Match:
 
 def discarded_commands(path):
     return b"".join(base64.b64decode(json.loads(line)["command"]) for line in Path(path).read_text().splitlines())
-
-
-@pytest.fixture
-async def party(nursery, rooms_folder):
-    party = Party(nursery)
-    yield party
-    for laptop in party.laptops:
-        await laptop.close()
 
 
 def departures(players):

@@ -15,7 +15,6 @@ from failover.net.tickets import Ticket
 from failover.rooms import codes, saved_rooms
 from failover.rooms.session import Session
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
-from tests.unit.rooms.support.players import Party
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
 
@@ -24,14 +23,6 @@ TWO = ("Ada", "Ben")
 
 class NewerDiary(Diary):
     version = 2
-
-
-@pytest.fixture
-async def party(nursery, rooms_folder):
-    party = Party(nursery)
-    yield party
-    for laptop in party.laptops:
-        await laptop.close()
 
 
 async def close(*laptops):

@@ -23,18 +23,9 @@ from failover.rooms import (
     saved_rooms,
 )
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
-from tests.unit.rooms.support.players import Party
 from tests.unit.support.world import until
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
-
-
-@pytest.fixture
-async def party(nursery, rooms_folder):
-    party = Party(nursery)
-    yield party
-    for laptop in party.laptops:
-        await laptop.close()
 
 
 async def test_every_player_knows_whether_a_crash_would_pause_the_game(party):

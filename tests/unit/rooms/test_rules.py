@@ -9,9 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover import UsageError
+from failover import Chance, UsageError
 from failover.rooms import Game, InvalidMove, LocalRoom, move, timer
 from failover.rooms.conversion import encode
+from failover.rooms.game import RoomRandom
 from failover.rooms.machine import RoomMachine
 from failover.rooms.schema import schema_of
 from tests.unit.rooms.support.driver import Driver
@@ -344,3 +345,51 @@ def test_sending_a_method_without_the_decorator_is_explained():
         UsageError, match="ring is not a move of Diary; pass a method that is decorated with @move"
     ):
         LocalRoom(Diary, NAMES).send(0, Diary.ring, "")
+
+
+def test_the_generator_keeps_its_numbers_and_has_every_method_of_random():
+    old, new = Chance("seed"), RoomRandom("seed")
+    for name, arguments in {"random": (), "randint": (1, 6), "choice": ("abc",), "sample": (range(9), 3)}.items():
+        assert getattr(new, name)(*arguments) == getattr(old, name)(*arguments)
+    assert LocalRoom(Diary, NAMES, seed=1).state.secrets == [69, 80, 22], "the result under 0.2.0"
+
+    def draw(rng):
+        return (
+            rng.uniform(2, 3),
+            rng.randrange(10**30),
+            rng.choices("ab", [0, 1]),
+            rng.sample("abc", k=2),
+            rng.gauss(),
+        )
+
+    state, drawn = new.getstate(), draw(new)
+    new.setstate(state)
+    assert drawn == draw(new) != draw(new)
+    assert 2 <= drawn[0] <= 3 and drawn[2] == ["b"]
+    assert {new.getrandbits(2) for _ in range(100)} == {0, 1, 2, 3}
+
+
+class Arena(Game[dict]):
+    id = "org.example.arena"
+
+    def setup(self, ctx):
+        return {"fighters": [{"health": 10}, {"health": 10}]}
+
+    @move
+    def activate(self, state, ctx, index: int):
+        state["active"] = state["fighters"][index]
+
+    @move
+    def target(self, state, ctx):
+        state["target"] = state["fighters"][0]
+
+
+def test_an_object_in_two_fields_causes_one_warning_that_names_both(caplog):
+    room = LocalRoom(Arena, NAMES)
+    for index in (0, 1, 0):
+        room.send(0, Arena.activate, index)
+    room.send(0, Arena.target)
+    assert [record.getMessage().partition(" are the same object")[0] for record in caplog.records] == [
+        "state['fighters'][0] and state['active'] of Arena",
+        "state['fighters'][0] and state['target'] of Arena",
+    ]
