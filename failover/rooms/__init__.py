@@ -22,6 +22,7 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     sharing.py      finds objects that appear twice in a value
     adapting.py     reads data that was stored under an earlier annotation
     conversion.py   checks values against their annotations, and converts them to plain data
+    codes.py        compares typed codes, tickets and names
     delta.py        the difference between two encoded states
     state.py        the replicated state of a room, and the seating rules
     schema.py       converts a game's state, moves and timers
@@ -37,7 +38,6 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     reply.py        a future for plain code, trio and asyncio
     link.py         sends a player's calls, and publishes the state to other threads
     room.py         Room, the player's handle
-    codes.py        compares typed codes, tickets and names
     saved.py        saved rooms in the user's data directory
     invitation.py   keeps the room's code, ticket and listing up to date
     log_filter.py   keeps the low-level API's warnings off a player's terminal

@@ -249,7 +249,7 @@ CARD_PLAYER = """
 import sys, threading, time
 sys.path.insert(0, {folder!r})
 import pygame, window
-from failover.rooms.host import _MatchHost
+from failover.rooms.bots import _MatchHost
 
 sleep, draw, is_automatic = _MatchHost.sleep, window.Window.draw, threading.Event()
 _MatchHost.sleep = lambda self, seconds: sleep(self, 0.05)  # a quick bot
@@ -340,12 +340,12 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     for number, name in ((1, "Ben"), (2, "Cyn")):
         game.start(name, code)
         game.expect(number, "Room code")
-    take_turns(game, range(3), "roll", 1, 40)
-    before = shared_state(game, range(3))
+    start_old(game, "Dev", code)
+    game.expect(3, "Room code")
+    take_turns(game, range(4), "roll", 1, 40)
+    before = shared_state(game, range(4))
     game.running[0].stdin.close()
     assert game.running[0].wait(DEADLINE_S) == 0
-    start_old(game, "Dev", code)  # now a new host serves an old member
-    game.expect(3, "Room code")
     take_turns(game, (1, 2, 3), "roll", 41, 40)
     shared_state(game, (1, 2, 3))
     game.running[3].stdin.close()

@@ -234,7 +234,7 @@ async def test_a_room_from_a_released_version_gains_a_new_field(party, folder):
     assert (len(ada.room.view.rolls), ada.room.view.takebacks) == (ROLLS, 0)
 
 
-@released_rooms
+@pytest.mark.parametrize("folder", [each for each in RELEASED if "b3402e4a" in each.parent.name])
 @pytest.mark.parametrize(
     ("game", "message"),
     [(Renamed, "no longer have the move 'roll'"), (type("Newer", (Dice,), {"version": 2}), "from version 1 of")],

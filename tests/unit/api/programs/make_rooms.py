@@ -1,6 +1,6 @@
 """Writes sample saved rooms with this version of the library, for the compatibility tests in `data/`.
 
-Run `python tests/unit/api/programs/make_rooms.py FOLDER` with the library of each release. The game must not
+Run `python -m tests.unit.api.programs.make_rooms FOLDER` at the commit of each release. The game must not
 change, because rooms that b3402e4a saved replay their moves.
 """
 
