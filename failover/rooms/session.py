@@ -27,6 +27,8 @@ from failover.rooms.schema import Schema
 log = logging.getLogger("failover")
 
 DIGEST_EVERY = 16
+BLOCKED_MAX_S = 30.0
+"""How long the rules may block the host. A migration rarely helps, because the next host runs the same code."""
 DISK_POLL_S = 1.0
 LEAVE_TIMEOUT_S, LEAVE_RETRY_S = 3.0, 0.1
 """How long closing waits for the other players to confirm a departure."""
@@ -43,7 +45,7 @@ def default_settings() -> failover.Settings:
     Its members compare states often. The host also announces each commit at once, instead of waiting for another
     command to carry the news, because a player is waiting to see the move.
     """
-    settings = failover.Settings(digest_every=DIGEST_EVERY)
+    settings = failover.Settings(digest_every=DIGEST_EVERY, serve_hang_s=BLOCKED_MAX_S)
     return replace(settings, timing=replace(settings.timing, notice_s=0.0))
 
 

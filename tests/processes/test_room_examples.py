@@ -297,7 +297,7 @@ def shared_state(game, numbers):
     return state
 
 
-def test_rules_that_are_not_deterministic_survive_a_killed_host(terminals, observer, monkeypatch):
+def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(terminals, observer, monkeypatch):
     game, code = terminals(TALLY), []
     for number, name in enumerate(["Ada", "Ben", "Cyn"]):
         monkeypatch.setenv("PYTHONHASHSEED", str(number + 1))
@@ -307,6 +307,7 @@ def test_rules_that_are_not_deterministic_survive_a_killed_host(terminals, obser
             game.type(0, "ready")
             game.expect(0, "None")
     take_turns(game, range(3), "scramble", 1, 20)
+    take_turns(game, [1], "dawdle", 1, 1)  # if this moved the host role, every host would fail at it in turn
     before = shared_state(game, range(3))
     survivors = game.kill(observer.wait_for_host().pid)
     take_turns(game, survivors, "scramble", 21, 20)

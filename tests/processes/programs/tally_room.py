@@ -7,7 +7,7 @@ import random
 import sys
 import time
 
-from failover import FailoverError
+from failover import FailoverError, Settings
 from failover.rooms import Game, OutOfSync, create_room, join_room, move
 
 
@@ -27,6 +27,11 @@ class Tally(Game[dict]):
     def scramble(self, state, ctx):
         state["noise"].append([random.random(), time.time(), *state["words"]])
         return f"scramble {len(state['noise'])}"
+
+    @move
+    def dawdle(self, state, ctx):
+        time.sleep(Settings().serve_hang_s + 2)
+        return "dawdle 1"
 
     @move
     def show(self, state, ctx):
