@@ -39,6 +39,7 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     link.py         sends a player's calls, and publishes the state to other threads
     room.py         Room, the player's handle
     saved.py        saved rooms in the user's data directory
+    saved_check.py  checks that the rules can continue a saved room
     invitation.py   keeps the room's code, ticket and listing up to date
     log_filter.py   keeps the low-level API's warnings off a player's terminal
     session.py      opens and closes the member

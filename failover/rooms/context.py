@@ -8,9 +8,9 @@ from dataclasses import replace
 from typing import Any
 
 from failover import UsageError
-from failover.rooms.conversion import Converter
+from failover.rooms.conversion import Converter, encode
 from failover.rooms.game import Player, RoomRandom
-from failover.rooms.schema import Schema
+from failover.rooms.schema import STATE_MAX, Schema
 from failover.rooms.state import RoomState, Timer
 
 TIMERS_MAX = 256
@@ -49,7 +49,12 @@ class CallContext:
 
     def end(self, result: object = None) -> None:
         """See `GameContext.end`."""
-        self.room = replace(self.room, phase="over", result=RESULT.dump(result), timers=())
+        plain = RESULT.dump(result)
+        if (size := len(encode(plain))) > STATE_MAX:
+            raise UsageError(
+                f"the result of the match is too large: {size:,} bytes, and the limit is {STATE_MAX:,}"
+            )
+        self.room = replace(self.room, phase="over", result=plain, timers=())
 
     def _identify(
         self, method: object, args: tuple[object, ...], kwargs: dict[str, object]

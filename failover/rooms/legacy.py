@@ -40,6 +40,8 @@ class LegacyReferee(Referee):
     def __init__(self, schema: Schema, on_bug: OnBug) -> None:
         super().__init__(schema.legacy, on_bug)
         self._index = 0
+        self.rejections = 0
+        """How many moves, timers and hooks the rules have failed or rejected."""
         self.missing = ""
         """A move or timer that the log uses, but that the rules no longer have in that form."""
 
@@ -56,6 +58,13 @@ class LegacyReferee(Referee):
             return super()._move(player, match, name, arguments)
         except Mismatch as error:
             self.missing = f"the move {name!r:.60} ({error})"
+            raise
+
+    def _call(self, *args: Any, **kwargs: Any) -> Plain | None:
+        try:
+            return super()._call(*args, **kwargs)
+        except InvalidMove:
+            self.rejections += 1
             raise
 
     def _on_missing_timer(self, name: str) -> None:

@@ -23,17 +23,14 @@ from collections import deque
 from collections.abc import Container, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 import trio
 
 from failover import Context, MalformedBytes, WrongVersion
-from failover.node.recovery.replay import replay_storage
 from failover.rooms import legacy
 from failover.rooms.codes import is_same_name
 from failover.rooms.conversion import Mismatch, decode_untrusted, encode
 from failover.rooms.delta import diff, patch_untrusted
-from failover.rooms.migration import check_readable
 from failover.rooms.referee import MOVE_PREFIX, OnBug, log_bug
 from failover.rooms.schema import GAME_VERSION_MAX, STATE_MAX, Schema
 from failover.rooms.state import ROOM, RoomState
@@ -66,6 +63,12 @@ def encode_change(base: int | None, old: bytes, new: bytes, reply: bytes, move: 
 def is_change(command: bytes) -> bool:
     """Return whether a command is a part of a change."""
     return command[:1] in (PART, CHANGE, MOVE)
+
+
+def version_refusal(room_version: int, joiner_version: int) -> str:
+    """Return the sentence for a joiner who has another `Game.version` than the room."""
+    who = "You" if joiner_version < room_version else "The other players"
+    return f"The room uses version {room_version} of the game, and you have {joiner_version}. {who} must update."
 
 
 class Signal:
@@ -106,6 +109,7 @@ class RoomMachine:
     """The `StateMachine` of a room."""
 
     version = PROTOCOL_VERSION
+    waits_for_former_members = True
 
     def __init__(self, schema: Schema, on_bug: OnBug = log_bug) -> None:
         self._game = schema.game
@@ -128,8 +132,7 @@ class RoomMachine:
         """Return why this newcomer cannot join, or None. `oldest_version` is the joiner's `Game.version`."""
         ours = self.room.version or self._game.version
         if oldest_version != ours:
-            who = "You" if oldest_version < ours else "The other players"
-            return f"The room uses version {ours} of the game, and you have {oldest_version}. {who} must update."
+            return version_refusal(ours, oldest_version)
         if version < PROTOCOL_VERSION and not self.room.is_legacy:
             return "Your copy of the game has an older failover library than this room. You must update."
         if any(is_same_name(name, each) for each in self.room.banned):
@@ -215,27 +218,3 @@ class RoomMachine:
             return legacy.dump_snapshot(room)
         encoded = encode_room(replace(room, shape="")) if room.is_legacy else self._encoded
         return encode([PROTOCOL, encoded, float(room.time), bytes(self._parts)])
-
-
-def check_saved(schema: Schema, path: Path, ticket: str | None = None) -> None:
-    """Raise WrongVersion if these rules cannot continue a saved room. This changes nothing in the room.
-
-    A room that the ticket is not for passes the check.
-    """
-    machine = RoomMachine(schema, on_bug=lambda name, error: None)
-    machine.oldest_version = 1
-    version = replay_storage(machine, path, ticket) if path.exists() else None
-    if version is None:
-        return
-    room = machine.room
-    if version < PROTOCOL_VERSION and version != schema.game.version:
-        problem = f"it is from version {version} of the game, and this is version {schema.game.version}"
-    elif room.is_legacy and machine.legacy.missing:
-        problem = f"the rules no longer have {machine.legacy.missing}"
-    else:
-        check_readable(schema, room, allows_older=True)
-        return
-    raise WrongVersion(
-        f"The saved room holds moves instead of their results, because failover 0.2.0 created it, and {problem}. "
-        "Open it once with the rules that it was played with, together with all of its players. It is unchanged."
-    )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
@@ -19,9 +20,10 @@ from failover.rooms import codes, log_filter, saved
 from failover.rooms.host import serve
 from failover.rooms.invitation import keep_invitation
 from failover.rooms.link import Call, Link
-from failover.rooms.machine import RoomMachine, RoomView, check_saved
+from failover.rooms.machine import PROTOCOL_VERSION, RoomMachine, RoomView, version_refusal
 from failover.rooms.reply import Reply
 from failover.rooms.saved import SavedRoom, Summary
+from failover.rooms.saved_check import check_saved
 from failover.rooms.schema import Schema
 
 log = logging.getLogger("failover")
@@ -170,8 +172,15 @@ class Session:
             for path, summary in mine.items():  # a paused room does not answer to its code, so look here first
                 if key in summary.keys:
                     return await self._reopen(stack, path, summary)
-            with suppress(BadTicket):  # opening the member reports this
-                target = await failover.ticket_by_code(target, **self._discovery_options())
+            try:
+                with suppress(BadTicket):  # opening the member reports this
+                    target = await failover.ticket_by_code(target, **self._discovery_options())
+            except failover.Unreachable as error:
+                if code := next((each.code for each in mine.values() if each.code), None):
+                    error.args = (
+                        f"{str(error).rstrip('.')}. To resume your last saved room instead, use {code}.",
+                    )
+                raise
         return await self._open_with_ticket(stack, target, mine)
 
     async def _open_with_ticket(
@@ -196,12 +205,22 @@ class Session:
 
     async def _open_new(self, stack: AsyncExitStack, ticket: str | None) -> Member[RoomView]:
         path = saved.new_path(type(self._schema.game))
+        version = self._schema.game.version
         try:
-            member = await self._open(stack, path, ticket=ticket, create=ticket is None)
-        except BaseException:
+            async with AsyncExitStack() as attempt:
+                member = await self._open(attempt, path, ticket=ticket, create=ticket is None)
+                # A host with failover 0.2.0 takes the range of protocols for a range of game versions.
+                if 0 < (theirs := member.status().version) < PROTOCOL_VERSION and theirs != version:
+                    await _leave(member)
+                    raise failover.NotAdmitted(version_refusal(theirs, version))
+                stack.push_async_exit(attempt.pop_all())
+        except BaseException as error:
             saved.delete(path)
+            self._path = None
+            if found := re.search(rf"uses rules version (\d+), .* to {PROTOCOL_VERSION}", str(error)):
+                raise failover.NotAdmitted(version_refusal(int(found[1]), version)) from error
             raise
-        self._remember(Summary(self._schema.game.version, self._name), ticket)
+        self._remember(Summary(version, self._name), ticket)
         return member
 
     async def _reopen(

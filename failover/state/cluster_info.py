@@ -155,12 +155,13 @@ class ClusterInfo:
                 version = max(self.version, min(action.version, known.version))
                 return replace(self, version=version, level=max(self.level, min(action.level, known.level))), DONE
 
-    def supported_by_all(self) -> UpgradeVersion:
+    def supported_by_all(self, *, counts_former: bool = False) -> UpgradeVersion:
         """Return the highest game rules version and library feature level that all members support.
 
-        Offline members count too. The result is never lower than the cluster's current version and level.
+        Offline members count too, and with `counts_former`, so do those that `continue_alone` left behind. The
+        result is never lower than the cluster's current version and level.
         """
-        versions = [info.versions for info in self.members.values()]
+        versions = [info.versions for info in {**(self.former if counts_former else {}), **self.members}.values()]
         version = min((each.newest for each in versions), default=self.version)
         if any(each.oldest > version for each in versions):
             version = self.version

@@ -79,6 +79,8 @@ class StateMachine(Protocol[View]):
     - `migrate(version: int) -> None`: converts the state from `version - 1` to `version`, deterministically. When
       the cluster upgrades, every member calls this method at the same log index, once for each new version. The
       method is also called when a cluster is created with a version above `oldest_version`.
+    - `waits_for_former_members: bool`: whether an upgrade also waits for the members that `continue_alone` left
+      behind, until they update or are removed. Defaults to False, in which case they must update before returning.
 
     To control who joins, define any of these (see docs/how-to/control-who-joins.md). A refused joiner gets
     `NotAdmitted` before it becomes a member or receives any state. Witnesses and returning members are exempt.

@@ -55,7 +55,7 @@ class Checked(Generic[View]):
                 f"the constructor of {type(self._machine).__name__} is not deterministic: {where}; create a fixed "
                 "initial state, and draw random numbers in `apply` with `context.random`"
             )
-        for name in ("version", "oldest_version", "application_id", "is_move"):
+        for name in ("version", "oldest_version", "waits_for_former_members", "application_id", "is_move"):
             if hasattr(self._machine, name):
                 setattr(self, name, getattr(self._machine, name))
         if hasattr(self._machine, "migrate"):

@@ -134,7 +134,7 @@ class Audit:
         self.reset()
         for kind, name, wrapper in (
             (RoomMachine, "apply", self._apply),
-            (Proposer, "_propose", self._propose),
+            (Proposer, "_append", self._append),
             (Referee, "run", self._run),
             (Referee, "_call", self._call),
             (CallContext, "start_timer", self._start_timer),
@@ -150,13 +150,14 @@ class Audit:
     def _apply(self, original, machine, command, context):
         reply = original(machine, command, context)
         if reply != NOT_APPLIED:
-            self.applied[context.index] = context.epoch
+            self.applied[context.index] = context.epoch, context.sender, command
         return reply
 
-    async def _propose(self, original, proposer, *args):
-        index, reply = await original(proposer, *args)
-        self.proposed[index, proposer._host.epoch] = self.runs[proposer._referee]
-        return index, reply
+    def _append(self, original, proposer, commands, request):
+        """Record the run first, because the process can crash between storing an entry and returning its index."""
+        if run := self.runs.pop(proposer._referee, None):
+            self.proposed[proposer._host.epoch, run[0], commands[-1]] = run
+        return original(proposer, commands, request)
 
     def _run(self, original, referee, room, command, sender, now, rng):
         self._calls = []
@@ -182,7 +183,7 @@ class Audit:
         self.seen[room] += [event for event in room.poll() if isinstance(event, PlayerChanged)]
 
     def verify(self):
-        entries = [self.proposed[key] for key in sorted(self.applied.items()) if key in self.proposed]
+        entries = [self.proposed[key] for _, key in sorted(self.applied.items()) if key in self.proposed]
         self._verify_moves(entries)
         self._verify_timers(entries)
         self._verify_presence(entries)

@@ -239,7 +239,8 @@ class MembershipChanges:
 
     def _upgrade_version(self, cluster_info: ClusterInfo) -> None:
         """Upgrade the cluster to the newest application version and library features that all members support."""
-        due = cluster_info.supported_by_all()
+        counts_former = getattr(self._replica.machine, "waits_for_former_members", False)
+        due = cluster_info.supported_by_all(counts_former=counts_former)
         is_upgrade = (due.version, due.level) != (cluster_info.version, cluster_info.level)
         # Check that the running program really supports the new version. The cluster has a record of the versions
         # that this member supports, but a different build might have written that record using the same storage.

@@ -28,6 +28,10 @@ class Anything(Game):
     def fill(self, state, ctx, size: int, seed: int = 0):
         state["noise"] = random.Random(seed).randbytes(size)
 
+    @move
+    def finish(self, state, ctx, size: int):
+        ctx.end(bytes(size))
+
 
 LOOKALIKES = st.sampled_from([0, 1, 0.0, -0.0, 1.0, False, True, float("nan"), "", b"", "x" * 40, None])
 ATOMS = LOOKALIKES | st.integers() | st.floats() | st.text() | st.binary()
@@ -156,7 +160,8 @@ def test_a_state_over_the_limit_rejects_the_move():
     assert "state is too large: 10,000,012 bytes, and the limit is 10,000,000" in driver.move(
         "fill", size=10**7, seed=0
     )
-    assert driver.state == {}
+    assert "the result of the match is too large" in driver.move("finish", size=10**7)
+    assert (driver.state, driver.room.phase) == ({}, "playing")
 
 
 def test_the_format_of_a_change_is_unchanged():

@@ -55,17 +55,20 @@ def age(room, days):
 
 @pytest.mark.parametrize("kind", ["code", "ticket"])
 async def test_every_code_that_a_room_has_had_reopens_it(party, kind):
-    *laptops, _ = await party.match()
-    had = [getattr(laptops[0].room, kind)]
-    await laptops[0].room.kick(2)
-    await trio.sleep(5)
+    ada, ben, *guests = await party.match(names=[*TWO, "Cyn", "Dev"])
+    had, laptops = [], [ada, ben]
+    for guest in guests:  # each kick replaces the code and the ticket
+        had.append(getattr(ada.room, kind))
+        ada.seen()
+        await ada.room.kick(ada.room.players[guest.room.seat])
+        await trio.sleep(5)
     for day, index in enumerate([0, 0, 1, 2, 0]):
         had.append(getattr(laptops[0].room, kind))
         for laptop in laptops:
             await (laptop.crash() if day % 2 else laptop.close())
         laptops = await resume(party, had[index], laptops)
         assert [each.room.seat for each in laptops] == [0, 1]
-    assert len(set(had)) >= 4
+    assert len(set(had[:3])) == 3
 
 
 async def test_an_older_summary_opens_and_a_session_that_never_connects_erases_nothing(party):

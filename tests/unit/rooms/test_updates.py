@@ -11,7 +11,7 @@ import trio
 
 import failover
 from failover import NotAdmitted, WrongVersion
-from failover.rooms import Game, OutOfSync, RoomClosed, move, saved, saved_rooms, session, timer
+from failover.rooms import Game, InvalidMove, OutOfSync, RoomClosed, move, saved, saved_rooms, session, timer
 from failover.rooms.machine import RoomMachine
 from tests.unit.api.programs.make_rooms import ROLLS, Dice, Table, describe
 from tests.unit.rooms.support.games import Diary, OpenDiary
@@ -246,14 +246,34 @@ async def test_a_room_of_moves_is_never_replayed_with_the_wrong_rules(party, fol
     assert len((await party.open(Dice, "Ada", room)).room.view.rolls) == ROLLS
 
 
+class Stricter(Dice):
+    @move
+    def roll(self, table, ctx, sides: int):
+        raise InvalidMove("No more dice.")
+
+
+@pytest.mark.parametrize("folder", [each for each in RELEASED if "b3402e4a" in each.parent.name])
+async def test_moves_that_edited_rules_reject_in_a_replay_can_be_restored(party, folder, caplog):
+    room = install(folder)
+    for _ in range(2):
+        ada = await party.open(Stricter, "Ada", room)
+        assert len(ada.room.view.rolls) < ROLLS
+        await ada.close()
+    backup = room.path.with_suffix(".backup")
+    assert caplog.text.count(f"copy the contents of {backup}") == 1
+    room.path.write_bytes(backup.read_bytes())
+    assert len((await party.open(Dice, "Ada", room)).room.view.rolls) == ROLLS
+
+
 @pytest.fixture
 def open_old(party, monkeypatch):
     """Open a room as a member that supports only protocol 1. tests/processes runs the real 0.2.0."""
 
-    async def open_old(*args):
+    async def open_old(game, *args):
+        attributes = {"version": game.version, "refuse_joiner": None}
         with monkeypatch.context() as patch:
-            patch.setattr(session, "RoomMachine", type("OldMachine", (RoomMachine,), {"version": 1}))
-            return await party.open(*args)
+            patch.setattr(session, "RoomMachine", type("OldMachine", (RoomMachine,), attributes))
+            return await party.open(game, *args)
 
     return open_old
 
@@ -278,6 +298,37 @@ async def test_a_room_changes_protocol_when_its_last_old_member_has_updated(part
     assert not any(map(is_legacy, (ada, ben, cyn)))
     assert [line for line in ada.room.view.lines if "Cyn" in line] == [f"Cyn: {number}" for number in range(200)]
     assert not any(each.seen(OutOfSync) for each in (ada, ben, cyn))
+
+
+async def test_an_old_member_that_continue_alone_left_behind_keeps_the_old_protocol_until_kicked(party, open_old):
+    ada = await open_old(Diary, "Ada")
+    ben = await party.open(Diary, "Ben", ada.room.code)
+    await ada.room.start()
+    await trio.sleep(2)
+    await ada.crash()
+    await ben.until(lambda room: room.is_paused)
+    await ben.room.continue_alone()
+    await trio.sleep(10)
+    await ben.until(lambda room: room.is_owner)
+    assert is_legacy(ben)
+    await ben.room.kick("Ada")
+    await ben.until(lambda room: not is_legacy(ben))
+
+
+@pytest.mark.parametrize(("version", "who"), [(1, "You"), (3, "The other players")])
+async def test_an_old_host_does_not_keep_a_joiner_with_another_version(party, open_old, version, who):
+    ada = await open_old(type("Second", (Diary,), {"version": 2}), "Ada")
+    with pytest.raises(NotAdmitted, match=f"^The room uses version 2 .* you have {version}. {who} must update.$"):
+        await party.open(type("Other", (Diary,), {"version": version}), "Ben", ada.room.ticket)
+    await trio.sleep(2)
+    await ada.until(lambda room: len(room.players) == 1)
+    assert len(saved.all_rooms(Diary)) == 1
+
+
+async def test_an_unknown_code_mentions_the_saved_room(party):
+    await play(party)
+    with pytest.raises(failover.Unreachable, match=f"last saved room instead, use {saved_rooms(Rules)[0].code}"):
+        await party.open(Rules, "Ada", "K7QF-3MDA")
 
 
 async def test_rules_that_are_not_deterministic_are_reported_under_protocol_1(party, open_old):
