@@ -282,7 +282,7 @@ class Member(Generic[View]):
 
         While the code is open, one member responds to unauthenticated queries on the LAN. Any computer there can
         therefore find out that a code is open. Such computers can also try to guess the code, but after 64
-        wrong guesses only once every five seconds. Through a relay, the same limit applies to each member.
+        wrong guesses only once every five seconds. Through a relay, each member checks one every five seconds.
 
         Args:
             uses: How many members may join with the code, from 1 to 64.

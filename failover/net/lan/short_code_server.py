@@ -100,6 +100,7 @@ class CodeServer:
         transmit: Sends a datagram.
         title: The sanitized title to list with the code, at most 96 bytes of UTF-8, or "" for an unlisted code.
         application_id: The application under which the code is listed, or "" if the application has no id.
+        is_on_lan: Whether to allow `GUESS_BURST`. Through a relay, joiners reach only the game that they ask for.
         on_wrong_code: Called with the address of each client whose code was wrong.
     """
 
@@ -114,6 +115,7 @@ class CodeServer:
         transmit: Transmit,
         title: str = "",
         application_id: str = "",
+        is_on_lan: bool = True,
         on_wrong_code: Callable[[Address], None] = lambda source: None,
     ) -> None:
         self.counters: Counter[str] = Counter()
@@ -137,6 +139,7 @@ class CodeServer:
         self._seek_limit: TokenBucket | None = None
         self._open_limit: TokenBucket | None = None
         self._list_limit: TokenBucket | None = None
+        self._burst_s = (GUESS_BURST - 1) * GUESS_INTERVAL_S if is_on_lan else 0.0
         self._verify_at = -INFINITE
         """The earliest time for the next check. Each wrong code moves it by `GUESS_INTERVAL_S`."""
 
@@ -245,9 +248,7 @@ class CodeServer:
         ]
         for _, _, nonce in sorted(waiting):
             if not self._verify(nonce):
-                self._verify_at = (
-                    max(self._verify_at, now - (GUESS_BURST - 1) * GUESS_INTERVAL_S) + GUESS_INTERVAL_S
-                )
+                self._verify_at = max(self._verify_at, now - self._burst_s) + GUESS_INTERVAL_S
             if now < self._verify_at or not self.uses:
                 return
 

@@ -170,6 +170,7 @@ class RelayCodes:
                 valid_until=float("inf"),  # the server is discarded when the code closes
                 entropy=self._context.surroundings.entropy,
                 transmit=send,
+                is_on_lan=False,
                 on_wrong_code=partial(send, b""),
             )
         server.ticket, server.uses = ticket, invite.uses
