@@ -294,9 +294,12 @@ class Session:
         return self._is_leaving or room.phase != "playing" or room.find(self.link.id) not in room.players
 
     async def _keep_summary(self) -> NoReturn:
+        link, saved_for = self.link, None
         while True:
-            self._save_summary()
-            await self.link.changed.wait()
+            if (current := (link.code, link.ticket, link.latest and link.latest[0].players)) != saved_for:
+                saved_for = current  # most changes are moves, which must not pay for the summary
+                self._save_summary()
+            await link.changed.wait()
 
     def _remember(self, summary: Summary, ticket: str | None) -> None:
         """Record how the room was reached. The others may need this copy even if it never gets their state."""
