@@ -23,6 +23,7 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     adapting.py     reads data that was stored under an earlier annotation
     conversion.py   checks values against their annotations, and converts them to plain data
     codes.py        compares typed codes, tickets and names
+    encoder.py      encodes a large state without repeating the unchanged parts
     delta.py        the difference between two encoded states
     state.py        the replicated state of a room, and the seating rules
     schema.py       converts a game's state, moves and timers

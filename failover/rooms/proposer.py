@@ -118,6 +118,8 @@ class Proposer:
         )
         index = await self._append(change, request)
         self._working = room, new
+        if room.match:
+            self._schema.prepare(room)
         return index, reply
 
     async def _wait_for(self, index: int) -> None:

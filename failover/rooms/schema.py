@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 
 from failover import UsageError
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
+from failover.rooms.encoder import CachingEncoder
 from failover.rooms.game import ROLE, Game
 from failover.rooms.state import RoomState, Timer
 
@@ -97,6 +98,8 @@ class Schema:
         self.has_migrate = kind.migrate is not Game.migrate and not hasattr(kind.migrate, ROLE)
         self._last: tuple[bytes, Plain] = b"", Plain(None)
         """The state that was last stored or loaded, in both forms, which spares the host decoding it."""
+        self._spares: dict[tuple[int, str], tuple[bytes, Any]] = {}
+        self._encoder = CachingEncoder()
         self._reported: set[str] = set()
         self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
         """The game's moves and timers, by role and name."""
@@ -117,6 +120,8 @@ class Schema:
         """Return a copy of the game's state. Raises Mismatch if it was written by rules that differ too much."""
         if room.is_legacy and not self._is_legacy:
             return self.legacy.load(room, on_drop)
+        if (spare := self._spares.pop((id(room.game), room.shape), None)) is not None:
+            return spare[1]
         if (last := self._last)[0] != room.game:
             last = self._last = room.game, decode_untrusted(room.game)
         if room.shape == self.state.shape:
@@ -125,10 +130,15 @@ class Schema:
             return self.state.load(last[1])
         return self.state.adapt(thaw(last[1]), on_drop)
 
+    def prepare(self, room: RoomState) -> None:
+        """Make the copy for the next `load` of this state now, while the host is waiting for the disk anyway."""
+        # The value keeps the bytes alive, so their id stays unique. Hashing them instead would take too long.
+        self._spares = {(id(room.game), room.shape): (room.game, self.load(room))}
+
     def store(self, room: RoomState, state: object) -> RoomState:
         """Return the room with a new state of the game. Raises Mismatch if that cannot be stored."""
         plain = self.state.dump(state, self._report_shared)
-        data = encode(plain)
+        data = self._encoder.encode(plain)
         if len(data) > STATE_MAX and not self._is_legacy:
             raise _too_large("state", len(data), STATE_MAX)
         self._last = data, plain
