@@ -166,6 +166,7 @@ def _time_history(moves: int) -> dict[str, list[float]]:
         for is_long, game in enumerate(games):
             with timed(took["resuming"][is_long], resume_room, game, saved_rooms(game)[0]) as room:
                 play(room, is_long * 137)  # so that the samples cover different distances from the last snapshot
+                time.sleep(1)  # a room that has only just opened is slower to join, whatever its length
                 timed(took["joining"][is_long], join_room, game, room.ticket, name="Ben").leave()
     return {action: [statistics.median(each) for each in samples] for action, samples in took.items()}
 
