@@ -44,8 +44,8 @@ class InvitationKeeper:
 
     An invite is replicated, but its code is only in memory, so a host that has just restarted may not know the
     code. A keeper therefore derives the ids of its invites from their secrets, by which any later host recognizes
-    them in the replicated state. That host can then restore the code, or close the invite. To make sure that a
-    closed code is never restored, the host closes its invite too.
+    them in the replicated state. That host can then restore the code, or close the invite. A closed code is
+    never restored: the host closes its invite too, and until then `SharedCodes` remembers it across restarts.
 
     Codes from `short_code` have random ids. Every member remembers those that it saw while the invitation was
     open, and closes them itself. A code that is opened afterward is left alone.

@@ -12,6 +12,9 @@ If two members serve the same code after a partition, one of them yields.
 
 Copies of the state can be merged in any order: the fewest remaining uses, the earliest expiry and the newest title
 win, and a closed code stays closed. A member that receives an outdated announcement replies with its own copy.
+
+Each member also stores which codes were closed. Their invites may outlive a restart, and a code can be restored
+from its invite.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ import math
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, NoReturn
 
 import trio
@@ -31,6 +35,7 @@ from failover.errors import PortInUse, Unreachable, UsageError
 from failover.ids import MEMBER_ID_SIZE, MemberId, mutable
 from failover.messages import CodeRole, ShortCodeState
 from failover.net.addresses import Address, kind_of
+from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.lan import short_code_text
 from failover.net.lan.lan_sockets import LanSockets
 from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX, TITLE_SIZE_MAX
@@ -60,6 +65,8 @@ REPEAT_S = 2.0
 RETRY_S = 5.0
 """How long a member that could not open its sockets leaves a code to the other members, in seconds."""
 CODES_MAX = 2 * INVITES_MAX
+NOTE_CLOSED = "closed codes"
+"""The key of the metadata record that lists the invite ids of the last `CODES_MAX` closed codes."""
 UNKNOWN_OPENER = MemberId(bytes(MEMBER_ID_SIZE))
 """The opener of a restored code, until a member that remembers the real one sends its copy."""
 UNKNOWN_TITLE = "?"
@@ -166,6 +173,9 @@ class SharedCodes:
         self._ticket, self._addresses, self._is_present = ticket, addresses, is_present
         self._codes: dict[bytes, _Code] = {}
         """The codes that have not expired, by invite id. Closed codes stay, so that they cannot be revived."""
+        note = context.storage.get_note(NOTE_CLOSED) or b""
+        self._closed = [note[at : at + INVITE_ID_SIZE] for at in range(0, len(note), INVITE_ID_SIZE)]
+        """The contents of `NOTE_CLOSED`, oldest first."""
         self._own: _Code | None = None
         """The code that this member opened last, even if it has expired. None after `close`."""
         self._newest: tuple[_Code, Invitation] | None = None
@@ -204,12 +214,12 @@ class SharedCodes:
         return _code_of(ticket)
 
     def restore(self, invite: OpenInvite, valid_s: float, *, is_listed: bool) -> None:
-        """Open and serve the code of an existing invite, unless this member already has a copy of that code.
+        """Open and serve the code of an existing invite, unless it is closed or this member has a copy of it.
 
         If other members remember the code, their copies are merged with this one as usual. A listed code stays
         hidden until the next `relist`. Raises the same errors as `open`.
         """
-        if invite.invite not in self._codes:
+        if invite.invite not in self._codes and not self.is_closed(invite.invite):
             title, valid_until = UNKNOWN_TITLE if is_listed else "", self._clock() + valid_s
             code = _Code(invite.invite, UNKNOWN_OPENER, invite.uses, valid_until, title, is_hidden=is_listed)
             self._activate(code, self._ticket(invite))
@@ -227,8 +237,8 @@ class SharedCodes:
         self.refresh_invitation()
 
     def is_closed(self, invite: bytes) -> bool:
-        """Return whether this member knows that an invite's code was closed."""
-        return invite in self._codes and self._codes[invite].is_closed
+        """Return whether this member knows that an invite's code was closed, possibly before a restart."""
+        return invite in self._closed or (invite in self._codes and self._codes[invite].is_closed)
 
     def relist(self, title: str | None) -> None:
         """Change a listed code's title, or hide its listing if `title` is None. See `Member.relist`."""
@@ -253,7 +263,8 @@ class SharedCodes:
         self._own = None
 
     def close_code_of(self, invite: bytes) -> None:
-        """Close an invite's code on all members, if it has one."""
+        """Close an invite's code on all members, if it has one, and never restore it."""
+        self._store_closed(invite)
         if (code := self._codes.get(invite)) is not None and not code.is_closed:
             self._close(code)
 
@@ -275,8 +286,16 @@ class SharedCodes:
 
     def _close(self, code: _Code) -> None:
         code.is_closed = True
+        self._store_closed(code.invite)
         self._stop_serving(code)
         self._publish_change(code)
+
+    def _store_closed(self, invite: bytes) -> None:
+        """Queue the write without waiting for it. A member finishes its queued writes before it closes."""
+        if invite not in self._closed and not self._is_stopped:
+            self._closed = [*self._closed, invite][-CODES_MAX:]
+            write = partial(self._context.storage.set_note, NOTE_CLOSED, b"".join(self._closed))
+            self._engine.writer.run(write, lambda _: None)
 
     def _publish_change(self, code: _Code) -> None:
         code.changed_at = self._clock()
@@ -374,10 +393,12 @@ class SharedCodes:
         theirs = (state.revision, title, state.is_hidden), state.uses, state.is_closed
         code.revision, code.title, code.is_hidden = max(code.listing, theirs[0])
         code.uses, code.valid_until = min(code.uses, state.uses), min(code.valid_until, valid_until)
-        code.is_closed |= state.is_closed
+        code.is_closed |= state.is_closed or code.invite in self._closed
         merged = code.listing, code.uses, code.is_closed
         if code.is_closed:
             self._stop_serving(code)
+            if self._invite_of(code) is not None:
+                self._store_closed(code.invite)
         if state.role == CodeRole.SERVING:
             self._on_served_by(sender, code)
             if merged != theirs:

@@ -84,6 +84,40 @@ async def test_a_code_that_has_ended_is_not_restored(world, how):
     assert await keep([host]) not in (code, None)
 
 
+@pytest.mark.parametrize("how", ["close_short_code", "keep_invitation", "short_code"])
+async def test_a_code_that_ends_just_before_a_restart_stays_closed(world, how):
+    storage = failover.MemoryStorage()
+    host = await world.open(storage=storage, create=True)
+    code, ticket = await keep([host]), host.member.invitation.ticket
+    keeper = host.member._parts.invitations
+    keeper._keep_open = keeper._close = trio.sleep_forever  # the restart comes before the keeper's next poll
+    if how == "close_short_code":
+        host.member.close_short_code()
+    elif how == "keep_invitation":
+        host.member.keep_invitation(False)
+    else:
+        await host.member.short_code()
+    host = await reopened(world, host, storage)
+    assert await keep([host]) not in (code, None)
+    for closed in (code, ticket):
+        with pytest.raises(failover.Unreachable):
+            await world.open(ticket=closed)
+
+
+async def test_a_code_stays_closed_if_another_member_is_the_host_after_the_restart(world):
+    storage = failover.MemoryStorage()
+    host = await world.open(create=True)
+    other = await world.open(storage=storage, ticket=await host.member.invite())
+    code = await keep([host, other])
+    for player in (host, other):  # the restart comes before a keeper's next poll
+        player.member._parts.invitations._keep_open = trio.sleep_forever
+    host.member.close_short_code()
+    await host.close()
+    await until(lambda: other.member.is_host)
+    other = await reopened(world, other, storage)
+    assert await keep([other]) not in (code, None)
+
+
 async def test_a_secret_code_is_never_listed(world, lan):
     players = await world.cluster(2)
     code = await keep(players)
