@@ -7,9 +7,11 @@ async with failover.open_member(Board(), storage="game.db", ticket=ticket, serve
 from __future__ import annotations
 
 import logging
+import math
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, nullcontext
+from dataclasses import replace
 from typing import TYPE_CHECKING, Generic, Literal, cast
 
 import trio
@@ -629,8 +631,10 @@ async def open_member(
     deferred until the program next waits. Ctrl+C therefore cannot break an infinite loop in your state machine or
     server function.
     """
-    own_addresses = given.check(machine, serve, name, port, addresses)
+    own_addresses, can_snapshot = given.check(machine, serve, name, port, addresses)
     settings, surroundings = settings or Settings(), surroundings or Surroundings()
+    if not can_snapshot:
+        settings = replace(settings, timing=replace(settings.timing, snapshot_replay_s=math.inf))
     # The computers of a group have fixed addresses, so a relay that is set for games must not affect them.
     relays = RelayOptions.parse(relay, transport, surroundings.environ if group is None else {})
     store = open_storage(storage)

@@ -32,6 +32,10 @@ APPLY_LAG_S, APPLY_LAG_HEARTBEATS = 0.3, 3
 
 The lag is a time and not a number of entries, because an entry can take microseconds or milliseconds to apply.
 """
+CATCH_UP_ROUNDS = 3
+"""After this many rounds of catching up, any lag is the game's ordinary load, which must not prevent a vote."""
+ABSENCE_S = 2.0
+"""After this long without a heartbeat, a follower has to catch up again."""
 
 
 class FollowerRole:
@@ -49,6 +53,9 @@ class FollowerRole:
         """A commit index that the state machine is working toward, and the time at which it was current."""
         self._applied_as_of = -math.inf
         """The state machine has applied every entry that was known to be committed at this time."""
+        self._rounds = 0
+        """How many rounds of catching up this follower has begun since it connected."""
+        self._checked_at = -math.inf
 
     def reject_stale(
         self, sender: MemberId, message: AppendEntries | CommitNotice | Heartbeat | InstallSnapshot
@@ -102,10 +109,14 @@ class FollowerRole:
         """
         state, (target_index, target_at) = self._state, self._apply_target
         applied, committed = state.apply_progress.applied_index, max(state.commit_index, self.leader_commit_index)
+        is_connected = now - self._checked_at < ABSENCE_S + state.timing.heartbeat_s
+        self._rounds, self._checked_at = (self._rounds if is_connected else 0), now
         if applied >= target_index:
+            self._rounds += applied < committed
             self._applied_as_of = now if applied >= committed else target_at
             self._apply_target = committed, now
-        return now - self._applied_as_of > max(APPLY_LAG_S, APPLY_LAG_HEARTBEATS * state.timing.heartbeat_s)
+        is_lagging = now - self._applied_as_of > max(APPLY_LAG_S, APPLY_LAG_HEARTBEATS * state.timing.heartbeat_s)
+        return is_lagging and self._rounds <= CATCH_UP_ROUNDS
 
     def on_announcement(self, message: RankingNotice | ExitCommitment) -> None:
         """Store the leader's ranking of the members, or the hash for verifying that the leader has crashed."""

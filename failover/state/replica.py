@@ -98,9 +98,11 @@ class Replica:
         self.last_move_index = LogIndex(0)
         """The index of the last entry that would be missed if this history were given up for another generation.
 
-        Besides moves, that includes admitting a newcomer and removing a member. Snapshots do not store the index,
-        so it is at least that of the last restored snapshot.
+        Besides moves, that includes admitting a newcomer and removing a member. It covers only the entries after
+        `restored_index`, because snapshots do not store it.
         """
+        self.restored_index = LogIndex(0)
+        """The index of the last snapshot that was restored."""
         self._defines_moves = hasattr(machine, "is_move")
         self._epoch = Epoch(NO_GENERATION, Term(0))
         """The epoch in which the last applied command was proposed.
@@ -212,7 +214,7 @@ class Replica:
         # replacing the shared secrets, even if a removed member knows them. False is safe: at worst, the host
         # replaces the secrets unnecessarily.
         self.only_evictions_since_rotation = False
-        self.applied_index, self.last_move_index, self._cached_digest = index, index, None
+        self.applied_index, self.restored_index, self._cached_digest = index, index, None
         self.refresh_view()
 
     def _apply_once(self, entry: Entry, record: AppCommand | KeyedCommand | SystemCommand) -> bytes | None:

@@ -4,7 +4,8 @@ An invalid argument raises an error with a one-line explanation.
 
 This module also makes trial calls to the state machine's methods, and logs a warning for each defect that it
 finds. Without the warnings, a defect would show up only much later, by stopping a running member. For example, a
-member first needs `digest` after it has applied log entries. It first needs `snapshot` after about 20,000 entries.
+member first needs `digest` after it has applied log entries. If `snapshot` is defective, the member avoids it
+until the log has to be compacted, after about 20,000 entries.
 """
 
 from __future__ import annotations
@@ -33,20 +34,20 @@ INVITE_ID_SIZE_MAX = 32
 
 def check(
     machine: StateMachine, serve: object, name: object, port: object, addresses: Sequence[str]
-) -> tuple[str, ...]:
-    """Validate the arguments of `open_member`, and return the addresses in canonical form.
+) -> tuple[tuple[str, ...], bool]:
+    """Validate the arguments of `open_member`. Return the canonical addresses, and whether `snapshot` works.
 
     Raises BadAddress for an invalid port or address, and UsageError for any other invalid argument.
     """
     _check_loop()
-    _check_machine(machine)
+    defects = _check_machine(machine)
     _check_admission_rules(machine)
     _check_serve(serve)
     if not _is_name(name):
         raise UsageError(f"name must be a string of 1 to {NAME_SIZE_MAX} bytes in UTF-8")
     if not isinstance(port, int):
         raise BadAddress(f"port must be an integer, got {port!r}; omit it to use any free port")
-    return _check_addresses(addresses)
+    return _check_addresses(addresses), not any(each.startswith("snapshot") for each in defects)
 
 
 def check_member_id(member: object) -> None:
@@ -115,7 +116,7 @@ def _check_serve(serve: object) -> None:
         )
 
 
-def _check_machine(machine: StateMachine) -> None:
+def _check_machine(machine: StateMachine) -> list[str]:
     if isinstance(machine, type):
         name = machine.__name__
         raise UsageError(f"the state machine must be an instance, got the class {name}; pass {name}()")
@@ -133,9 +134,10 @@ def _check_machine(machine: StateMachine) -> None:
         b"",
         None,
     )
-    if not isinstance(machine, WitnessMachine):
-        for fault in find_defects(machine):
-            log.warning("%s.%s", name, fault)
+    defects = [] if isinstance(machine, WitnessMachine) else list(find_defects(machine))
+    for defect in defects:
+        log.warning("%s.%s", name, defect)
+    return defects
 
 
 def _check_admission_rules(machine: StateMachine) -> None:

@@ -220,7 +220,8 @@ def save_unshared_commands(storage: Storage, plan: Rejoin, machine: object) -> t
         positions.insert(0, (stored.snapshot.last_index, stored.snapshot.last_term))
     first = 1 + shared_index(sorted(positions), plan.shared)
     lines = list(_lines((entry for entry in stored.entries if entry.index >= first), machine))
-    has_snapshot = stored.snapshot is not None and stored.snapshot.last_index >= first
+    is_in_log = bool(stored.entries) and stored.entries[0].index <= first
+    has_snapshot = stored.snapshot is not None and stored.snapshot.last_index >= first and not is_in_log
     if not lines and not has_snapshot:
         return 0, ""
     if not isinstance(path, Path):

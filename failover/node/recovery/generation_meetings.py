@@ -53,7 +53,7 @@ from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.messages import Entry
-from failover.state.log_records import Ancestor, TermEnd
+from failover.state.log_records import Admit, Ancestor, RemoveMember, SystemCommand, TermEnd
 from failover.state.machine_calls import is_move
 
 ANNOUNCE_INTERVAL_S = 1.0
@@ -209,6 +209,8 @@ class GenerationMeetings:
             return None
         if replica.last_move_index > matched:
             return True
+        if replica.restored_index > matched and self._may_hide_moves(matched, replica.restored_index):
+            return True
 
         def unapplied(core: Core, now: float) -> tuple[Sequence[Entry], bool]:
             log, applied = core.log, replica.applied_index
@@ -224,6 +226,19 @@ class GenerationMeetings:
         if any(is_move(replica.machine, entry.index, record) for entry, record in records):
             return True
         return False if is_current else None
+
+    def _may_hide_moves(self, after: LogIndex, upto: LogIndex) -> bool:
+        """Return whether a range of the log that a restored snapshot covers may have changed the game."""
+        replica = self._replica
+        entries = self._engine.with_core(
+            lambda core, _: core.log.between(after, upto) if core.log.base_index <= after else None
+        )
+        return entries is None or any(
+            isinstance(replica.kinds.action(record.action), Admit | RemoveMember)
+            if isinstance(record, SystemCommand)
+            else is_move(replica.machine, entry.index, record)
+            for entry, record in zip(entries, replica.kinds.records_of(entries), strict=True)
+        )
 
     def _send(
         self, member: MemberId, has_played: bool | None = None, matched: int = 0, *, is_new: bool = False

@@ -64,6 +64,19 @@ def test_a_joiner_gets_a_vote_only_once_it_has_applied_the_log():
     cluster.until(lambda: host.core.log.membership.voters == {A, B}, 1.0)
 
 
+def test_a_joiner_that_keeps_up_with_slow_commands_gets_a_vote():
+    """Each command takes half a second to apply, and the next is committed meanwhile."""
+    cluster, host = playing(A)
+    joiner = admit(cluster, host, is_stuck=True)
+    for _ in range(12):
+        cluster.run(0.25)
+        applied = joiner.applied[-1:]
+        host.propose()
+        cluster.run(0.25)
+        joiner.core.on_applied(applied[0].index, cluster.now)
+    assert host.core.log.membership.voters == {A, B}
+
+
 def test_a_closing_host_promotes_a_joiner_that_is_still_replaying():
     cluster, host = playing(A)
     admit(cluster, host, is_stuck=True)

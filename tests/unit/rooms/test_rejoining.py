@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import trio
 
+from failover import Settings, Timing
 from failover.rooms import InvalidMove, MovesDiscarded, Paused, Split, SplitEnded, saved_rooms
 from tests.unit.rooms.support.games import Diary
 
@@ -183,6 +184,29 @@ async def test_the_player_who_closed_last_joins_the_one_who_continued_alone_with
     assert "Ada: move 0." in match.rooms()["Ben"].view.lines
     assert not any(laptop.seen(Split, MovesDiscarded) for laptop in match.present.values())
     assert not match.present["Ben"].seen(Paused)
+
+
+@pytest.mark.parametrize("has_moved", [False, True])
+async def test_a_snapshot_does_not_count_as_a_move(party, has_moved):
+    match = await Match.start(party, 2)
+    await match.present["Ben"].room.send(Diary.set_alarm, 500.0)  # the host now writes ticks
+    for name in ("Ada", "Ben"):
+        await match.depart(name, "closes")
+    often = Settings(timing=Timing(snapshot_entries=60, kept_entries=60))
+    address = match.laptops["Ben"].transport.address
+    ben = await party.open(Diary, "Ben", match.laptops["Ben"].room.code, at=address, settings=often)
+    if has_moved:
+        await ben.room.send(Diary.write, "mine")
+    await trio.sleep(60)
+    await ben.close()
+    await match.come_back("Ada")
+    await match.act("Ada", "plays")
+    match.separate()
+    await match.come_back("Ben")
+    await trio.sleep(10)
+    party.air.blocked.clear()
+    await until(match.is_split if has_moved else match.is_one_game)
+    assert has_moved or not any(laptop.seen(Split, MovesDiscarded) for laptop in match.present.values())
 
 
 async def test_a_player_whose_membership_is_outdated_learns_who_is_missing(party):
