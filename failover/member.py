@@ -315,6 +315,7 @@ class Member(Generic[View]):
                 together with their tickets. Tickets from `invite`, and codes that you open later, keep working.
             listed: The title under which the game appears in `failover.listed_games`, as for `short_code`.
                 **Anyone on the LAN can join a listed game.** A code that was opened without a title stays secret.
+                After a restart, a listed code is kept only with a title, and a secret code only without one.
             is_hidden: Hide the listing, for example while the game is full. The code stays valid.
 
         Raises:

@@ -21,10 +21,15 @@ async def keep_invitation(game: Game[Any], member: Member[RoomView], link: Link,
 
     `listed` is true on the creator of a listed room, which opens the code before the state records that choice.
     """
+    knows_title = listed
     while True:
         room, invitation = member.state.room, member.invitation
-        title = _title(game, room) if listed or room.is_listed else ""
-        member.keep_invitation(listed=title, is_hidden=len(room.people) >= room.capacity(game))
+        # Until the log has been applied, a listed room looks unlisted, and an empty title would close its code.
+        # A host has applied the log, and only a host acts on the title.
+        knows_title |= member.is_host
+        if knows_title:
+            title = _title(game, room) if listed or room.is_listed else ""
+            member.keep_invitation(listed=title, is_hidden=len(room.people) >= room.capacity(game))
         if invitation is not None and (invitation.code, invitation.ticket) != (link.code, link.ticket):
             link.code, link.ticket = invitation.code, invitation.ticket
             link.notify()

@@ -149,13 +149,19 @@ class InvitationKeeper:
                 await self._close_invite(invite.invite)
 
     def _restore_code(self) -> None:
-        """Open the code of the newest kept invite again, unless it is about to expire."""
+        """Open the code of the newest kept invite again, unless it is about to expire.
+
+        The code is closed instead if the application has changed its mind about listing. A secret code must not be
+        published, and a code that the whole LAN could read must not pass for a secret.
+        """
         invite = next(filter(_is_kept, reversed(self._usable_invites())), None)
         if invite is None:
             return
         valid_s = invite.expires_at - INVITE_GRACE_S - self._context.surroundings.unix_time()
-        if valid_s > RESTORED_MIN_S:
-            is_listed = invite.invite == _kept_id(invite.secret, is_listed=True)
+        is_listed = invite.invite == _kept_id(invite.secret, is_listed=True)
+        if is_listed != bool(self._title):
+            self._codes.close_code_of(invite.invite)
+        elif valid_s > RESTORED_MIN_S:
             with suppress(PortInUse, Unreachable):  # `open_code` then reports the problem
                 self._codes.restore(invite, min(valid_s, CODE_MAX_S), is_listed=is_listed)
 

@@ -63,11 +63,22 @@ async def test_a_code_outlives_a_restart_of_the_whole_cluster_until_it_expires(w
     host = await world.open(storage=storage, create=True)
     code = await keep([host], listed=title)
     host = await reopened(world, host, storage, after_s=CODE_MAX_S - 100)
-    assert await keep([host]) == code and await listed(lan) == []
+    assert await keep([host], listed=title, is_hidden=True) == code and await listed(lan) == []
     assert await keep([host], listed="Again") == code
     assert await listed(lan) == ([("Again", code)] if title else [])
     await trio.sleep(90)
     assert await keep([host]) not in (code, None)
+
+
+@pytest.mark.parametrize(("before", "after"), [("", "Cards"), ("Cards", "")])
+async def test_a_restart_that_changes_whether_the_game_is_listed_replaces_the_code(world, lan, before, after):
+    storage = failover.MemoryStorage()
+    host = await world.open(storage=storage, create=True)
+    old = await keep([host], listed=before)
+    host = await reopened(world, host, storage)
+    new = await keep([host], listed=after)
+    assert new not in (old, None) and len(host.member.invites()) == 1
+    assert await listed(lan) == ([(after, new)] if after else [])
 
 
 @pytest.mark.parametrize("how", ["close_short_code", "short_code", "expiry"])

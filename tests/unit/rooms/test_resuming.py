@@ -71,6 +71,19 @@ async def test_every_code_that_a_room_has_had_reopens_it(party, kind):
     assert len(set(had[:3])) == 3
 
 
+@pytest.mark.parametrize("is_listed", [False, True])
+async def test_a_resumed_room_keeps_its_code_and_its_listing(party, is_listed):
+    laptops = await party.lobby(OpenDiary, TWO, listed=is_listed)
+    await laptops[0].room.start()
+    code = laptops[0].room.code
+    await trio.sleep(1)
+    for _ in range(3):
+        await close(*laptops)
+        laptops = await resume(party, code, laptops, game=OpenDiary)
+        assert [each.room.code for each in laptops] == [code, code]
+        assert len(await party.titles(OpenDiary)) == is_listed
+
+
 async def test_an_older_summary_opens_and_a_session_that_never_connects_erases_nothing(party):
     laptops = await party.match(names=TWO)
     code, ticket = laptops[0].room.code, laptops[0].room.ticket
