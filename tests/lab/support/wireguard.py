@@ -189,13 +189,12 @@ class WireGuardGo:
         """
         path = Path("/var/run/wireguard", f"{self.interface}.sock")
         until = time.monotonic() + COMMAND_S
-        while not path.exists():
-            if self._process.poll() is not None or time.monotonic() > until:
-                raise RuntimeError("wireguard-go did not start; it requires /dev/net/tun and root")
-            time.sleep(0.01)
         with socket.socket(socket.AF_UNIX) as talk:
             talk.settimeout(COMMAND_S)
-            talk.connect(str(path))
+            while talk.connect_ex(str(path)):  # the file exists a moment before the socket listens
+                if self._process.poll() is not None or time.monotonic() > until:
+                    raise RuntimeError("wireguard-go did not start; it requires /dev/net/tun and root")
+                time.sleep(0.01)
             talk.sendall(question.encode() + b"\n")
             answer = b""
             while not answer.endswith(b"\n\n"):
