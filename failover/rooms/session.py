@@ -38,6 +38,11 @@ INVITATION_WAIT_S = 2.0
 """How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
 NEW_CODE_WAIT_S = 8.0
 """The same limit for a room that may have to create its code, which first waits for the relay and the router."""
+LOOKUP_S, LOOKUP_MAX_S = 2.0, 30.0
+"""The first and the longest interval between lookups of a saved room's code while no other player responds.
+
+The interval grows, because each lookup is a wrong guess for every other game on the LAN.
+"""
 _DAMAGED = (failover.StorageCorrupt, failover.StorageCopied)
 
 
@@ -66,6 +71,9 @@ class Session:
         self._path: Path | None = None
         self._summary: Summary | None = None
         """What was last saved about the room, or None until the room has opened."""
+        self._fresh_ticket: str | None = None
+        """A ticket with which the member must be reopened, because its stored secrets may be too old."""
+        self._has_looked_up = False
         self._closing = trio.Event()
         self._is_leaving = self._has_left = False
         self.link = Link(schema, self._surroundings.clock)
@@ -113,7 +121,8 @@ class Session:
         async def opener() -> AsyncIterator[Member[RoomView]]:
             async with AsyncExitStack() as stack:
                 if self._path is not None:
-                    yield await self._open(stack, self._path)
+                    ticket, self._fresh_ticket = self._fresh_ticket, None
+                    yield await self._open(stack, self._path, ticket=ticket)
                     return
                 member = await self._open_first(stack)
                 scope.shield = True  # a canceled block must still send its last moves and leave
@@ -136,6 +145,8 @@ class Session:
         try:
             with trio.CancelScope() as scope:
                 await failover.run_member(opener, self._serve, on_event)
+                if self._fresh_ticket is not None and not self._closing.is_set():
+                    await failover.run_member(opener, self._serve, on_event)
             if not self._closing.is_set():
                 reason, self._has_left = "You were removed from the room.", True
             elif self._has_left:
@@ -190,8 +201,7 @@ class Session:
         for path, summary in mine.items():
             is_target = codes.key_of(ticket) in summary.keys
             # Older summaries do not identify the room, so only opening it shows whether it is the right one.
-            may_be_target = not any(key.startswith(codes.TICKET_PREFIX) for key in summary.keys)
-            if is_target or (may_be_target and summary.version <= self._schema.game.version):
+            if is_target or (not _identifies_room(summary) and summary.version <= self._schema.game.version):
                 with suppress(BadTicket, *(() if is_target else (StorageInUse, *_DAMAGED))):
                     try:
                         return await self._reopen(stack, path, summary, ticket=ticket)
@@ -267,7 +277,7 @@ class Session:
         return member
 
     async def _serve(self, member: Member[RoomView]) -> None:
-        """Run until the room is closed, or until the member stops and `run_member` cancels this task."""
+        """Run until the room is closed or must be reopened, or until `run_member` cancels this task."""
 
         async def run_link() -> None:
             await self.link.run(member)
@@ -275,7 +285,15 @@ class Session:
                 self.link.close(str(self.link.misfit))
                 self._closing.set()
 
+        async def reopen_if_locked_out() -> None:
+            self._fresh_ticket = await self._look_up_ticket(member)
+            if self._fresh_ticket is not None:
+                self._has_looked_up = True
+                nursery.cancel_scope.cancel()
+
         async with trio.open_nursery() as nursery:
+            if not self._has_looked_up:
+                nursery.start_soon(reopen_if_locked_out)
             nursery.start_soon(self._keep_summary)
             nursery.start_soon(_report_disk_errors, member)
             nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
@@ -285,6 +303,28 @@ class Session:
                 await self.link.flush()
                 self._has_left = self._should_leave() and await _leave(member)
             nursery.cancel_scope.cancel()
+
+    async def _look_up_ticket(self, member: Member[RoomView]) -> str | None:
+        """Return a ticket if a resumed room answers to its code, but none of its members responds to this one.
+
+        Each departure rotates the cluster's secrets, and the others ignore a member that has missed too many
+        rotations. A current ticket lets it back in. Returns None once the room has connected.
+        """
+
+        def is_isolated() -> bool:
+            has_peer = any(each.is_connected for each in member.members if each.id != member.id)
+            return self.link.paused is not None and self.link.latest is None and not has_peer
+
+        interval_s = LOOKUP_S
+        while self.link.latest is None:
+            await trio.sleep(interval_s)
+            if is_isolated() and (summary := self._summary) is not None and summary.code:
+                interval_s = min(2 * interval_s, LOOKUP_MAX_S)
+                with suppress(failover.FailoverError):
+                    ticket = await failover.ticket_by_code(summary.code, **self._discovery_options())
+                    if is_isolated() and (codes.key_of(ticket) in summary.keys or not _identifies_room(summary)):
+                        return ticket
+        return None
 
     def _should_leave(self) -> bool:
         """Return whether to ask the others for a departure. A player who closes during a match keeps the seat."""
@@ -322,6 +362,10 @@ class Session:
         if summary != self._summary:
             saved.write_summary(self._path, summary)
             self._summary = summary
+
+
+def _identifies_room(summary: Summary) -> bool:
+    return any(key.startswith(codes.TICKET_PREFIX) for key in summary.keys)
 
 
 async def _leave(member: Member[RoomView]) -> bool:

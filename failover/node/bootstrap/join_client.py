@@ -56,7 +56,7 @@ message.
 NOTE_TICKET = "ticket"
 """The key of the metadata record that identifies the last ticket that this member used.
 
-The value is the ticket's invite id. The record keeps the member from using the same ticket again on its next
+The value is the ticket's `ticket_note`. The record keeps the member from using the same ticket again on its next
 start.
 """
 
@@ -240,6 +240,15 @@ def joiner_secrets(ticket: Ticket) -> Secrets:
     return Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key))
 
 
+def ticket_note(ticket: Ticket) -> bytes:
+    """Return a ticket's value for `NOTE_TICKET`.
+
+    The invite id, which older versions stored alone, is not enough. An invite can outlive many rotations of the
+    secrets, and its later tickets then carry a new entry key.
+    """
+    return ticket.invite_id + ticket.entry_key
+
+
 def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
     """Return the ticket that an existing member should use to fetch the cluster's current secrets.
 
@@ -256,7 +265,7 @@ def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) ->
     - This member has already used the ticket.
     - This member already has the cluster secret that the ticket contains.
     """
-    if storage.get_note(NOTE_TICKET) == ticket.invite_id or any(
+    if storage.get_note(NOTE_TICKET) == ticket_note(ticket) or any(
         each.entry_key == ticket.entry_key for each in known.secrets
     ):
         return None

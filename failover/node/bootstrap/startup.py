@@ -32,6 +32,7 @@ from failover.node.bootstrap.join_client import (
     joiner_secrets,
     known_cluster,
     ticket_for_refresh,
+    ticket_note,
 )
 from failover.node.bootstrap.rejoin import rejoin, stored_rejoin, stored_report
 from failover.node.bootstrap.relay_choice import RelayOptions, choose_relay, store_relay
@@ -385,7 +386,7 @@ async def _join(
         members = tuple(addresses.get(info.member, info) for info in known.members)
         accepted = replace(known, secrets=accepted.secrets, members=members)
     storage.set_note(NOTE_CLUSTER, WIRE.encode(accepted))
-    storage.set_note(NOTE_TICKET, ticket.invite_id)
+    storage.set_note(NOTE_TICKET, ticket_note(ticket))
     return accepted
 
 

@@ -11,6 +11,7 @@ import pytest
 import trio
 
 from failover import NotAdmitted, StorageCorrupt, StorageInUse, Unreachable, WrongVersion
+from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.rooms import codes, saved_rooms
 from failover.rooms.session import Session
@@ -82,6 +83,26 @@ async def test_a_resumed_room_keeps_its_code_and_its_listing(party, is_listed):
         laptops = await resume(party, code, laptops, game=OpenDiary)
         assert [each.room.code for each in laptops] == [code, code]
         assert len(await party.titles(OpenDiary)) == is_listed
+
+
+class WatchedDiary(Diary):
+    max_spectators = 1
+
+
+@pytest.mark.parametrize("is_alone", [False, True])
+@pytest.mark.parametrize("kind", ["code", "ticket", "saved"])
+async def test_a_player_who_missed_many_departures_gets_the_seat_back(party, kind, is_alone):
+    ada, ben, *_ = await party.match(WatchedDiary, TWO if is_alone else (*TWO, "Cyn"))
+    code = ada.room.code
+    await ben.crash()
+    if is_alone:
+        await ada.until(lambda room: room.is_paused)
+        await ada.room.continue_alone()
+    for number in range(SECRETS_MAX + 1):  # each departure rotates the secrets
+        await close(await party.open(WatchedDiary, f"Guest {number}", code))
+    target = {"code": code, "ticket": ada.room.ticket, "saved": listed(WatchedDiary)["Ben"]}[kind]
+    [ben] = await resume(party, target, [ben], ["Ben"], WatchedDiary)
+    assert ben.room.seat == 1 and await ben.room.send(Diary.write, "back")
 
 
 async def test_an_older_summary_opens_and_a_session_that_never_connects_erases_nothing(party):
