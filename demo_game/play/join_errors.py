@@ -17,8 +17,8 @@ _DIAGNOSES = (
     ),
     (
         "no game on this network has this short code",
-        "No game on this network matches that code. Check the code. For a game in another home, the host must "
-        "set a relay, and send you the 12-character code or a ticket.",
+        "No game on this network matches that code. Check it and try again. For a game in another home, the host "
+        "must set a relay, and send you the 12-character code or a ticket.",
     ),
     (
         "no relay is set",

@@ -118,10 +118,14 @@ class CodeClient:
         return len(self._trials)
 
     @property
+    def is_undecided(self) -> bool:
+        """Whether a server has responded, but has not rejected the code."""
+        return any(trial.retransmit_at < INFINITE for trial in self._trials.values())
+
+    @property
     def over_at(self) -> float:
         """When the search times out. The time changes as exchanges begin and end."""
-        is_waiting = any(trial.retransmit_at < INFINITE for trial in self._trials.values())
-        return self._began + (SEARCH_TIMEOUT_S if is_waiting else self._search_s)
+        return self._began + (SEARCH_TIMEOUT_S if self.is_undecided else self._search_s)
 
     @property
     def deadline(self) -> float:

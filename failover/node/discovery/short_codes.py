@@ -125,8 +125,9 @@ async def ticket_by_code(
         BadTicket: `code` is not a well-formed short code.
         BadAddress: `relay` is not a valid name.
         Unreachable: no game accepted the code. On a LAN, this takes 3 seconds, or 12 if a game responds but does
-            not finish the exchange. A stateful firewall on this computer can cause the error by dropping the reply
-            to the discovery query; a ticket works despite such a firewall.
+            not finish the exchange. A right code fails too if its game is blocked for that long, so try again. A
+            stateful firewall on this computer can cause the error by dropping the reply to the discovery query; a
+            ticket works despite such a firewall.
 
     Cancellation releases all resources, but may still consume one use of the code.
     """
@@ -222,15 +223,22 @@ async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_
         return Ticket.parse(seeker.ticket).with_issuer_at(seeker.server.ip).text()
     if not check_lan_permission(bind, world):
         raise Unreachable(LAN_DENIED)
+    if seeker.is_undecided:
+        raise Unreachable(
+            "a game on this network responded, but did not accept or reject the short code in time; it may be "
+            "busy, so try again (a game with an older version also responds like this to another game's code)"
+        )
     if seeker.server_count:
         raise Unreachable(
             "a different short code is open on this network, so the code that you entered may be mistyped "
-            "or outdated; check for typos, or ask for a new code"
+            "or outdated; check for typos, or ask for a new code; if the code is right, its game may be busy, so "
+            "try again"
         )
     raise Unreachable(
-        "no game on this network has this short code; check that both computers are on the same network "
-        "and can exchange UDP, or ask for a new code (if this computer runs a stateful firewall, ask for "
-        "a ticket instead); a game in another home needs a relay, which gives it a code of 12 characters"
+        "no game on this network has this short code, or the game is too busy to respond; try again, check "
+        "that both computers are on the same network and can exchange UDP, or ask for a new code (if this "
+        "computer runs a stateful firewall, ask for a ticket instead); a game in another home needs a relay, "
+        "which gives it a code of 12 characters"
     )
 
 

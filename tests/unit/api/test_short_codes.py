@@ -14,6 +14,7 @@ from failover.net.addresses import Address
 from failover.net.lan import lan_sockets
 from failover.net.lan.lan_sockets import UdpLanSockets
 from failover.net.lan.short_code_exchange import LISTED
+from failover.net.lan.short_code_server import CodeServer
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.unit.support.memory_lan import MemoryLanSockets, listed
 from tests.unit.support.world import Air, Ledger, World, in_virtual_time, until
@@ -84,6 +85,23 @@ async def test_the_error_for_a_lost_reply_mentions_the_local_firewall_and_ticket
         ):
             await world.open(ticket=code)
         await world.open(ticket=ticket)
+        nursery.cancel_scope.cancel()
+
+
+@pytest.mark.parametrize(
+    ("ignored", "message"), [("_seek", "too busy to respond; try again"), ("_confirm", "may be busy, so try")]
+)
+@IN_VIRTUAL_TIME
+async def test_the_error_for_a_busy_game_suggests_trying_again(lan, monkeypatch, ignored, message):
+    async with trio.open_nursery() as nursery:
+        world = World(nursery, Air())
+        code = await (await world.open(found=True)).member.short_code()
+        with monkeypatch.context() as busy:
+            busy.setattr(CodeServer, ignored, lambda *_: None)
+            with pytest.raises(failover.Unreachable, match=message) as raised:
+                await world.open(ticket=code)
+        assert "mistyped" not in str(raised.value)
+        await world.open(ticket=code)
         nursery.cancel_scope.cancel()
 
 
