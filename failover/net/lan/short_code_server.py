@@ -140,8 +140,11 @@ class CodeServer:
         self._open_limit: TokenBucket | None = None
         self._list_limit: TokenBucket | None = None
         self._burst_s = (GUESS_BURST - 1) * GUESS_INTERVAL_S if is_on_lan else 0.0
-        self._verify_at = -INFINITE
-        """The earliest time for the next check. Each wrong code moves it by `GUESS_INTERVAL_S`."""
+        self.verify_at = -INFINITE
+        """The earliest time for the next check. Each wrong code moves it by `GUESS_INTERVAL_S`.
+
+        Copy it to a server that replaces this one, which would otherwise allow another `GUESS_BURST`.
+        """
 
     def __repr__(self) -> str:
         return f"CodeServer(uses={self.uses})"
@@ -237,7 +240,7 @@ class CodeServer:
     def tick(self, now: float) -> None:
         """Check the codes of the waiting clients, unless the server is pausing after too many wrong guesses."""
         self._forget_old(now)
-        if now < self._verify_at or not self._is_open(now):
+        if now < self.verify_at or not self._is_open(now):
             return
         # Check the clients whose IP addresses have the fewest failed attempts first. An attacker who keeps
         # guessing then cannot lock out an honest client.
@@ -248,8 +251,8 @@ class CodeServer:
         ]
         for _, _, nonce in sorted(waiting):
             if not self._verify(nonce):
-                self._verify_at = max(self._verify_at, now - self._burst_s) + GUESS_INTERVAL_S
-            if now < self._verify_at or not self.uses:
+                self.verify_at = max(self.verify_at, now - self._burst_s) + GUESS_INTERVAL_S
+            if now < self.verify_at or not self.uses:
                 return
 
     def _verify(self, nonce: bytes) -> bool:
@@ -285,7 +288,7 @@ class CodeServer:
     def deadline(self) -> float:
         """The time at which `tick` must next be called."""
         waits = any(each.confirmation is not None and each.result is None for each in self._exchanges.values())
-        return min(self._verify_at if waits and self.uses else INFINITE, self.over_at)
+        return min(self.verify_at if waits and self.uses else INFINITE, self.over_at)
 
     @property
     def over_at(self) -> float:

@@ -133,6 +133,8 @@ class _Code:
     announced_at: float = -math.inf
     changed_at: float = -math.inf
     """When this member last changed the code."""
+    verify_at: float = -math.inf
+    """`CodeServer.verify_at` from when this member last stopped serving the code."""
 
     @property
     def listed_title(self) -> str:
@@ -486,13 +488,14 @@ class SharedCodes:
             transmit=sockets.send,
             application_id=self._application_id,
         )
+        server.verify_at = code.verify_at
         code.service = _Service(server, trio.CancelScope(), self._addresses())
         self._context.nursery.start_soon(self._serve, code, code.service, sockets)
 
     def _stop_serving(self, code: _Code) -> None:
         if code.service is not None:
             code.service.scope.cancel()  # the cancelled task closes the sockets
-            code.service = None
+            code.verify_at, code.service = code.service.server.verify_at, None
 
     async def _serve(self, code: _Code, service: _Service, sockets: LanSockets) -> None:
         server, refreshed_at = service.server, self._clock()

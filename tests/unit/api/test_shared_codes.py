@@ -285,6 +285,21 @@ async def test_a_code_hands_out_current_addresses_from_new_sockets_after_a_netwo
     await world.open(ticket=code)
 
 
+async def test_a_network_change_does_not_renew_the_allowance_of_wrong_guesses(world, lan, monkeypatch):
+    monkeypatch.setattr("failover.net.lan.short_code_server.GUESS_BURST", 1)
+    monkeypatch.setattr("failover.net.lan.short_code_server.GUESS_INTERVAL_S", 100.0)
+    ada = await world.open(create=True)
+    await ada.member.short_code()
+    [before] = lan.ends.values()
+    with pytest.raises(failover.Unreachable, match="a different short code"):
+        await redeem("0000-0000")
+    move(world, ada, "10.0.5.5")
+    await until(lambda: not before.is_open)
+    with pytest.raises(failover.Unreachable, match="did not accept or reject"):
+        await redeem("0000-0000")
+    assert ada.member.status().dropped["code: confirm: wrong code"] == 1
+
+
 async def test_a_listing_keeps_its_application_id_on_another_member(world, lan):
     class Cards(Ledger):
         application_id = "org.example.cards"
