@@ -34,7 +34,7 @@ TIMES = {
     "LeaderPolicy": ("elected_at", "review_at", "_announced_at", "_regrows_at", "_rests_until", "_committed_at"),
     "Debounce": ("_since",),
     "Replication": ("notice_at",),
-    "FollowerRole": ("_apply_target", "_applied_as_of"),
+    "FollowerRole": ("_apply_target", "_applied_as_of", "_checked_at"),
     "ApplyProgress": ("_snapshot_began_at",),
     "Progress": (
         "heard_at",
