@@ -13,7 +13,8 @@ from tests.processes.support.cluster_checks import events_of, wait_until_equal
 from tests.support.instrumentation import RELAXED
 from tests.support.tiers import long
 
-COMMAND = 8_192
+COMMAND = 60_000
+"""The commands that fill the state are large, so the small ones during a slow join cause no second snapshot."""
 
 
 @pytest.mark.parametrize("mebibytes", [8, *long(16, 64)])
