@@ -218,9 +218,14 @@ class Client:
             return REMOVED if self.was_removed else ""
         return opening_error(self.failure) if self._seat is None else one_line(self.failure)
 
+    pinned_table: Table | None = None
+    """If set, `table` returns this until the next `poll`, although the member's thread keeps applying commands."""
+
     @property
     def table(self) -> Table:
         """The latest game state. It is empty until the member has opened."""
+        if self.pinned_table is not None:
+            return self.pinned_table
         return self._member.state if self._seat is not None else Table()
 
     @property
@@ -403,6 +408,7 @@ class Client:
 
     def poll(self) -> bool:
         """Process all new events and replies, and return True if there were any, or if there is an `error`."""
+        self.pinned_table = None
         if not self.is_open or self.error:
             return bool(self.error)
         now = self._clock()

@@ -233,6 +233,7 @@ class Game:
         if client is not None:
             client.is_paused = bool(self.overlays) and client.place >= 0
             changed = client.poll()
+            client.pinned_table = client.table  # the screen must draw the state for which it was chosen
             before, self._summary = self._summary, _summary(client, now)
             changed |= before != self._summary
             while client.notices:
