@@ -116,11 +116,16 @@ class Member(Generic[View]):
 
     @property
     def failures_survived(self) -> int:
-        """How many members can crash at once without stopping the game. Warn the players if this stays at 0.
+        """How many members can fail at once, even silently, without stopping the game.
 
         This is `Status.failures_survived`, updated four times a second. It is cheap enough to read in every frame.
         """
         return self._parts.links.failures_survived
+
+    @property
+    def survives_crash(self) -> bool:
+        """Whether the game would continue if any one member's process crashed. See `Status.survives_crash`."""
+        return self._parts.links.survives_crash
 
     def status(self) -> Status:
         """Return an immutable report on this member's status and on what it knows about the other members."""

@@ -247,8 +247,13 @@ class MemberThread(Generic[View]):
 
     @property
     def failures_survived(self) -> int:
-        """How many members can crash at once without stopping the game. See `Member.failures_survived`."""
+        """How many members can fail at once without stopping the game. See `Member.failures_survived`."""
         return self._member.failures_survived
+
+    @property
+    def survives_crash(self) -> bool:
+        """Whether the game would continue if any one member's process crashed. See `Member.survives_crash`."""
+        return self._member.survives_crash
 
     @property
     def epoch(self) -> Epoch | None:

@@ -43,6 +43,7 @@ CORE_KINDS: dict[int, type] = {
     12: messages.RankingNotice,
     13: messages.ExitCommitment,
     14: messages.ReleaseNotice,
+    15: messages.PeerCommitment,
 }
 """Maps the number that identifies each Raft message type on the wire to the message's class.
 

@@ -18,6 +18,7 @@ _KINDS: dict[object, tuple[tuple[type, ...], str]] = {
     "int": ((int,), "an integer"),
     "str": ((str,), "a string"),
     "bool": ((bool,), "true or false"),
+    "bool | None": ((bool,), "true or false"),
 }
 """Maps each field type to the TOML value types that it accepts and to a description for error messages."""
 
@@ -116,6 +117,17 @@ class Settings:
     your `serve` function starts child processes that could keep doing the host's work after this process has died.
     Members may use different values.
     """
+    survivor_continues: bool | None = None
+    """Whether the game continues as players crash one after another, down to the last one.
+
+    A crashed member loses its vote until it returns, and the survivor of two voters continues alone. No confirmed
+    command is lost, and there is never a second host. A crash must be proved by the watchdog (see `exit_notice`),
+    so a power cut, a frozen process or a lost connection still pauses a game of two. Both voters need this
+    setting.
+
+    The price is that a game can be resumed only with the player who was the last to remain. The setting therefore
+    cannot be combined with `Timing.voters_kept`. The default, None, means on in rooms and off elsewhere.
+    """
     net: NetSettings = field(default_factory=NetSettings)
     """Network diagnostics and fault injection; see `NetSettings`."""
 
@@ -140,6 +152,12 @@ class Settings:
         for name in ("rejoins", "lan_discovery", "port_mapping", "exit_notice"):
             if not isinstance(getattr(self, name), bool):
                 raise BadSettings(f"{name} must be true or false, got {getattr(self, name)!r}")
+        if not isinstance(self.survivor_continues, bool | None):
+            raise BadSettings(f"survivor_continues must be true or false, got {self.survivor_continues!r}")
+        if self.survivor_continues and self.timing.voters_kept > 1:
+            raise BadSettings(
+                f"survivor_continues needs voters_kept = 1, got {self.timing.voters_kept}; turn one of the two off"
+            )
         if self.reads not in READS:
             raise BadSettings(f"the `reads` setting must be one of {', '.join(READS)}, got {self.reads!r}")
 
@@ -211,7 +229,9 @@ class Settings:
         """Return all settings as a TOML string, which `from_toml` parses back to an equal value."""
         import tomli_w  # noqa: PLC0415
 
-        return tomli_w.dumps(dataclasses.asdict(self))
+        return tomli_w.dumps(
+            {name: value for name, value in dataclasses.asdict(self).items() if value is not None}
+        )
 
 
 def _tables(cls: type[Any]) -> dict[str, type[Any]]:

@@ -95,6 +95,7 @@ class Components:
             rng=surroundings.dice,
             now=clock(),
             votes_from_index=int(storage.get_note(NOTE_VOTES_FROM) or 0),
+            survivor_incarnation=startup.incarnation if settings.survivor_continues else 0,
         )
         startup.peers.unreliable.limit(settings.unreliable_peer_bytes_per_s, settings.unreliable_bytes_per_s)
         self.engine = engine = Engine(core, startup.peers, transport.transport, clock)

@@ -154,6 +154,12 @@ class Status:
 
     The text names those computers and states the remedy. It is cleared ten seconds after they stop responding.
     """
+    survives_crash: bool = False
+    """Whether the game would continue if any one member's process crashed, while its computer kept running.
+
+    This is True if `failures_survived` is at least 1. With `Settings.survivor_continues`, it is also True on each
+    of two voters that have a watchdog and a direct path to each other.
+    """
 
     @property
     def storage_error(self) -> str:
@@ -185,6 +191,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
         members=members_of(components, view, core),
         left_behind=tuple(cluster_info.former) if cluster_info else (),
         failures_survived=components.links.count_failures_survived(),
+        survives_crash=components.links.survives_crash,
         next_hosts=core.next_hosts,
         promise_ms=core.promise_s * 1_000,
         timeline=tuple(components.host_changes.timeline),

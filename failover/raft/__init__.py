@@ -18,6 +18,7 @@ The remaining modules are private:
     leader.py          heartbeats, membership changes and leadership transfer
     replication.py     what the leader sends next, and what is committed; progress.py tracks one follower
     lease.py           the leader's lease, which ensures that there are never two hosts at once
+    survivor.py        when one of two voters may continue alone, because the other has crashed
     reads.py           linearizable reads that do not rely on clocks
     log.py             the log in memory; disk_progress.py and apply_progress.py track what is durable and applied
     estimators.py      round-trip time and decaying maximum

@@ -23,11 +23,11 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from failover.ids import MemberId, Term
+from failover.ids import LogIndex, MemberId, Term
 from failover.raft.election import Election, Stage
 from failover.raft.member_state import MemberState
 from failover.raft.membership import Membership
-from failover.raft.messages import HandOver, PreVoteRequest, PreVoteResponse, Release, VoteResponse
+from failover.raft.messages import Entry, HandOver, PreVoteRequest, PreVoteResponse, Release, VoteResponse
 from failover.raft.status import QuorumLoss
 
 OUTDATED_S = 3.0
@@ -275,7 +275,7 @@ class CandidateRole:
         self.election = Election(
             state, Stage.PRE_VOTE, Term(state.term + 1), now, yield_s=yield_s, timeout_s=self._pre_vote_timeout_s
         )
-        if membership.has_quorum({state.me}):
+        if membership.has_quorum({state.me}) or state.membership_alone() is not None:
             self._begin_vote(now, None, self.election.missing())
         else:
             self.election.send_requests(now)
@@ -284,6 +284,10 @@ class CandidateRole:
         state, timeout_s = self._state, self._vote_timeout_s
         state.leader = None
         state.begin_term(Term(state.term + 1), state.me)
+        if (alone := state.membership_alone()) is not None:
+            # The entry reaches the disk in the same write as this member's vote, and so before it can win. No
+            # other member can lead this term, because that would need this member's vote.
+            state.log.append(Entry(LogIndex(state.log.last_index + 1), state.term, b"", alone))
         self.election = Election(
             state, Stage.VOTE, state.term, now, release=release, unresponsive=unresponsive, timeout_s=timeout_s
         )

@@ -45,6 +45,7 @@ from failover.raft.messages import (
     HeartbeatResponse,
     InstallSnapshot,
     Message,
+    PeerCommitment,
     PreVoteRequest,
     PreVoteResponse,
     RankingNotice,
@@ -53,6 +54,7 @@ from failover.raft.messages import (
     VoteResponse,
 )
 from failover.raft.status import CoreStatus, CoreView, Role
+from failover.raft.survivor import Survivor
 from failover.raft.timing import Timing
 
 
@@ -70,6 +72,7 @@ class Core:
         rng: Callable[[], float],
         now: float,
         votes_from_index: int = 0,
+        survivor_incarnation: int = 0,
     ) -> None:
         """Start as a follower, with the state that was loaded from the storage file.
 
@@ -85,9 +88,12 @@ class Core:
             now: the current time in seconds, on a monotonic clock that keeps running during system suspend.
             votes_from_index: this member takes no part in elections until its log reaches this index. See
                 `MemberState.is_recovering`.
+            survivor_incarnation: a number that increases with every start of this member, if it may continue alone
+                after the other of two voters has crashed (see `survivor.py`). Otherwise 0.
         """
         self._state = MemberState(me, timing, hard_state, snapshot, entries, now)
         self._state.votes_from_index = votes_from_index
+        self._state.survivor = Survivor(me, survivor_incarnation) if survivor_incarnation else None
         self._follower_role = FollowerRole(self._state)
         self._candidate_role = CandidateRole(self._state, rng)
         self._leader_role: LeaderRole | None = None
@@ -178,6 +184,7 @@ class Core:
             self._candidate_role.quorum_loss,
             state.crashed_term,
             state.promise.released_term,
+            state.survivor.exited if state.survivor is not None else frozenset(),
         )
 
     def status(self, now: float) -> CoreStatus:
@@ -196,6 +203,9 @@ class Core:
             next_hosts=fitness.next_hosts(state.log.membership, state.leader),
             promise_s=leader_role.promise_s(now) if leader_role else 0.0,
             closing=frozenset(member for member, each in progress.items() if each.is_leaving),
+            partner=state.survivor.partner(state.log.membership)
+            if state.survivor and state.exit_commitment
+            else None,
         )
 
     # --- messages and time ---
@@ -215,6 +225,8 @@ class Core:
             case RankingNotice() | ExitCommitment():
                 if message.term == self._state.term and sender == self._state.leader:
                     self._follower_role.on_announcement(message)
+            case PeerCommitment():
+                self._on_peer_commitment(sender, message)
             case PreVoteRequest():
                 self._candidate_role.on_pre_vote_request(sender, message, self._vote_withheld_until(now), now)
             case VoteRequest():
@@ -230,16 +242,20 @@ class Core:
                 assert_never(message)
 
     def receive_exit_notice(self, secret: bytes, now: float) -> bool:
-        """Handle a report that the leader's process has died, and return whether the report is genuine.
+        """Handle a report that a member's process has died, and return whether the report is genuine.
 
-        The report comes from the leader's watchdog process, in a datagram that is not authenticated. The report is
-        genuine if the hash of `secret` equals the hash that the current leader announced earlier.
+        The report comes from that member's watchdog process, in a datagram that is not authenticated. The report
+        is genuine if the hash of `secret` was announced earlier, by the current leader or in a `PeerCommitment`.
         """
         self._check_lease(now)
-        is_valid = self._follower_role.is_exit_notice(secret)
-        if is_valid:
+        survivor = self._state.survivor
+        is_known = survivor is not None and survivor.on_exit_notice(secret)
+        if is_known and self._leader_role is not None:
+            self._leader_role.on_member_exited()
+        is_leader = self._follower_role.is_exit_notice(secret)
+        if is_leader:
             self._on_release(ReleaseNotice(self._state.term, crashed=True), now)
-        return is_valid
+        return is_known or is_leader
 
     def tick(self, now: float) -> None:
         """Run the timers that have expired. Early and repeated calls are harmless."""
@@ -411,6 +427,7 @@ class Core:
         of that secret.
         """
         self._state.exit_commitment = digest
+        self._send_commitments()
         if self._leader_role is not None:
             for member in self._leader_role.replication.progress:
                 self._leader_role.resend_commitment(member)
@@ -443,7 +460,7 @@ class Core:
     def begin_generation(self, command: bytes, now: float, term_min: int = 0) -> Entry:
         """Force recovery from quorum loss, by appending a membership that contains only this member.
 
-        This is the only operation that breaks Raft's rules. The other members might have committed entries that
+        This operation breaks Raft's guarantees. The other members might have committed entries that
         this member lacks, so the cluster's history forks. Each branch of the history is called a generation. After
         this call, the caller must discard all messages from the old generation.
 
@@ -527,11 +544,13 @@ class Core:
         if self._leader_role is not None:
             self._leader_role.replication.on_snapshot_sent(member, now, arrived=arrived)
 
-    def on_member_restarted(self, member: MemberId) -> None:
-        """Record that `member` has restarted.
+    def on_member_restarted(self, member: MemberId, incarnation: int = 0) -> None:
+        """Record that a new process of `member` has connected. `incarnation` increases with each of its starts.
 
         A leader then resends its `ExitCommitment`, which `member` needs to verify a report of the leader's crash.
         """
+        if self._state.survivor is not None:
+            self._state.survivor.on_contact(member, incarnation)
         if self._leader_role is not None:
             self._leader_role.resend_commitment(member)
 
@@ -542,6 +561,8 @@ class Core:
         state, disk, progress = self._state, self._state.disk_progress, self._state.apply_progress
         if self._leader_role is not None and not self._leader_role.flush(now):
             self._step_down(now)
+        if state.survivor is not None and state.announced_index != state.log.membership_index:
+            self._send_commitments()
         become_host = self._begin_hosting(now)
         write = disk.next_write(state.hard_state, now)
         apply = () if state.installing else progress.next_entries(state.commit_index)
@@ -569,6 +590,15 @@ class Core:
             return None
         state.deadline = self._next_deadline(now)
         return state.deadline
+
+    def _send_commitments(self) -> None:
+        """Send a changed `PeerCommitment` between the leader and the voters, without waiting for a heartbeat."""
+        state, membership = self._state, self._state.log.membership
+        if state.survivor is not None and membership is not None:
+            state.announced_index = state.log.membership_index
+            for voter in sorted(membership.voters - {state.me}):
+                if state.leader in (state.me, voter):
+                    state.send_commitment(voter)
 
     def _next_deadline(self, now: float) -> float:
         state = self._state
@@ -627,6 +657,7 @@ class Core:
                 follower_role.commit(message.commit_index)
             case Heartbeat():
                 follower_role.on_heartbeat(sender, message, now)
+                state.send_commitment(sender, is_heartbeat=True)
                 self._candidate_role.reset_timer(now)
             case InstallSnapshot():
                 follower_role.on_snapshot(sender, message)
@@ -668,7 +699,12 @@ class Core:
             return now + self._state.timing.promise_s
         return self._state.promise.withheld_until()
 
-    # --- releases ---
+    # --- exits and releases ---
+
+    def _on_peer_commitment(self, sender: MemberId, message: PeerCommitment) -> None:
+        if self._state.survivor is not None:
+            self._state.survivor.on_commitment(sender, message)
+            self._state.send_commitment(sender)
 
     def _on_release(self, notice: ReleaseNotice, now: float) -> None:
         state = self._state

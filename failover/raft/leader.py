@@ -87,7 +87,8 @@ class LeaderRole:
         self.replication = Replication(state)
         first_promise_s = state.policy.promise_length.seconds(state.election_round_trip_s, now)
         self.lease = Lease(state.me, state.timing, now + first_promise_s)
-        self.policy = LeaderPolicy(state.me, state.timing, state.log, self.replication.progress, state.policy, now)
+        progress = self.replication.progress
+        self.policy = LeaderPolicy(state.me, state.timing, state.log, progress, state.policy, state.survivor, now)
         self.reads = PendingReads(state.me, state.out)
         self.transfer: Transfer | None = None
         self.has_hosted = False
@@ -275,6 +276,7 @@ class LeaderRole:
         if sent_at is not None:
             progress.heartbeat_round_trip.add(now - sent_at)
         progress.record_contact(now)
+        self._state.send_commitment(sender, is_heartbeat=True)
         if not is_too_short:
             progress.heartbeat_due, progress.heartbeat_attempts = math.inf, 0
         if message.round == 0 and self._may_dismiss(sender, progress) and not self.has_released:
@@ -387,6 +389,17 @@ class LeaderRole:
             return self._append(command, current.with_learners(learners, new_witnesses))
         joint = current.enter_joint(voters, learners, new_witnesses)
         return self._append(command, joint) if self.lease.usable_until(joint) > now else None
+
+    def on_member_exited(self) -> None:
+        """Continue as the only voter if the other of two has crashed, and otherwise review the voters now.
+
+        A leader that has stopped for a leadership transfer cannot host again in its term. It steps down when the
+        transfer expires, and then continues alone as a candidate.
+        """
+        self.policy.review_at = -math.inf
+        alone = self._state.membership_alone()
+        if alone is not None and not (self.transfer is not None and self.transfer.stopped):
+            self.replication.commit_min = self._append(b"", alone).index
 
     def _leave_joint(self) -> None:
         """Complete a membership change, once the promises of the new voters alone cover the reserved lease."""

@@ -14,8 +14,10 @@ from failover.raft.disk_progress import DiskProgress
 from failover.raft.effects import HardState, Outbox, SnapshotMeta, StopReason
 from failover.raft.lease import Promise
 from failover.raft.log import Log
-from failover.raft.messages import Entry, Message
+from failover.raft.membership import Membership
+from failover.raft.messages import Entry, Message, PeerCommitment
 from failover.raft.policy.leader_policy import PolicyState
+from failover.raft.survivor import Survivor
 from failover.raft.timing import Timing
 
 
@@ -74,6 +76,10 @@ class MemberState:
         """
         self.crashed_term = Term(0)
         """The latest term whose leader is known to have crashed."""
+        self.survivor: Survivor | None = None
+        """None unless this member may continue alone after the other of two voters has crashed."""
+        self.announced_index = LogIndex(0)
+        """The index of the membership for which this member last sent `PeerCommitment` messages to all."""
         self.last_read_number = 0
         self.out = Outbox()
         self.deadline = math.inf
@@ -124,6 +130,18 @@ class MemberState:
     def send_after_store(self, to: MemberId, message: Message) -> None:
         """Send a message once all changes made so far to the log and the hard state are on disk."""
         self.out.messages_after_store.append((to, message))
+
+    def send_commitment(self, to: MemberId, *, is_heartbeat: bool = False) -> None:
+        """Send `PeerCommitment` to a member, if one is due."""
+        survivor, membership = self.survivor, self.log.membership
+        if survivor is None or membership is None or to in membership.witnesses or self.is_witness:
+            return
+        if due := survivor.announcement(to, membership, self.exit_commitment or b"", is_heartbeat=is_heartbeat):
+            self.send_now(to, PeerCommitment(self.term, survivor.incarnation, *due))
+
+    def membership_alone(self) -> Membership | None:
+        """Return a membership with this member as the only voter, if the other of two voters has crashed."""
+        return self.survivor.membership_alone(self.log.membership) if self.survivor is not None else None
 
     def stop_hosting(self, reason: StopReason, lease_until: float, now: float) -> None:
         """Stop hosting, if this member is the host. `lease_until` is when its lease would have ended."""

@@ -280,6 +280,25 @@ class ExitCommitment:
 
 
 @immutable
+class PeerCommitment:
+    """Like `ExitCommitment`, but sent in both directions, and valid for a process instead of a term.
+
+    Only members with `Settings.survivor_continues` send it. See `survivor.py`.
+    """
+
+    term: Term
+    incarnation: int
+    """Identifies the sender's process. It increases with every start."""
+    digest: bytes
+    """The hash of the secret in the sender's exit notice, or empty while the sender has no watchdog."""
+    partner_incarnation: int
+    """The receiver's process if the sender and the receiver are the only two voters, and otherwise 0."""
+
+    def __post_init__(self) -> None:
+        require(len(self.digest) <= DIGEST_SIZE)
+
+
+@immutable
 class ReleaseNotice:
     """Announces that the leader of `term` has stopped for good, and has not chosen a successor.
 
@@ -305,5 +324,6 @@ Message = (
     | HandOver
     | RankingNotice
     | ExitCommitment
+    | PeerCommitment
     | ReleaseNotice
 )

@@ -23,6 +23,8 @@ class Replication:
 
         Only followers that have not been sent the new commit index by that time get a notice.
         """
+        self.commit_min = LogIndex(0)
+        """Nothing is committed until the entry at this index can be (rule 2 in `survivor.py`)."""
         assert state.log.membership is not None
         self.set_membership(state.log.membership)
 
@@ -155,7 +157,7 @@ class Replication:
             return
         assert membership is not None
         index = membership.quorum_value(self.match_index)
-        if index > state.commit_index and state.log.term_at(index) == state.term:
+        if index > state.commit_index and index >= self.commit_min and state.log.term_at(index) == state.term:
             state.commit(index)
             self._schedule_notice(now)
 

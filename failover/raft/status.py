@@ -51,6 +51,8 @@ class CoreView(NamedTuple):
 
     If this member promised not to vote in that term or an earlier one, the promise no longer applies.
     """
+    exited: frozenset[MemberId] = frozenset()
+    """The members whose latest known process is proved to have ended. Empty unless `survivor.py` is in use."""
 
     @property
     def host(self) -> MemberId | None:
@@ -92,3 +94,5 @@ class CoreStatus:
     """The longest election timeout that the leader asks any voter to use, in seconds. 0 on other members."""
     closing: frozenset[MemberId]
     """On the leader, the members whose last message announced that they are closing."""
+    partner: MemberId | None = None
+    """The other of two voters, if both have a watchdog and this member would continue after its crash."""

@@ -110,6 +110,12 @@ class Link:
         running = self._running
         return max(0, running[0].failures_survived) if running is not None else 0
 
+    @property
+    def survives_crash(self) -> bool:
+        """The member's `survives_crash`, or False if no member is running."""
+        running = self._running
+        return running is not None and running[0].survives_crash
+
     def send(self, call: Call) -> None:
         """Queue a call."""
         with self._lock:

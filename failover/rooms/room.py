@@ -139,12 +139,21 @@ class Room(Generic[View]):
 
     @property
     def failures_survived(self) -> int:
-        """How many computers can crash or lose their connection at once without pausing the game.
+        """How many computers can lose power, freeze or lose their connection at once without pausing the game.
 
         The value is 0 with fewer than three computers, and when one computer is the only link between the others.
         It can be 0 for a few seconds after a player joins or leaves, so warn the players only if it stays there.
         """
         return self._link.failures_survived
+
+    @property
+    def survives_crash(self) -> bool:
+        """Whether the game would continue if it crashed or was killed on any one computer.
+
+        Two computers are enough, because a computer that keeps running reports the crash to the other. That report
+        needs a direct path, not a relay. The value can be False for about a second after a player joins or leaves.
+        """
+        return self._link.survives_crash
 
     @property
     def is_paused(self) -> bool:

@@ -56,6 +56,12 @@ def default_settings() -> failover.Settings:
     return replace(settings, timing=replace(settings.timing, notice_s=0.0))
 
 
+def with_survivor(settings: failover.Settings) -> failover.Settings:
+    """Turn `survivor_continues` on, unless the author has set it or has asked to keep several voters."""
+    is_open = settings.survivor_continues is None and settings.timing.voters_kept == 1
+    return replace(settings, survivor_continues=True) if is_open else settings
+
+
 @ki_protected
 class Session:
     """One stay of a player in a room. `target` is a code, a ticket, a saved room, or None for a new room."""
@@ -66,7 +72,7 @@ class Session:
         self._schema, self._listed = schema, listed
         self._target = codes.cleaned(target) if isinstance(target, str) else target
         self._name = target.name if isinstance(target, SavedRoom) else name
-        self._options = {"settings": default_settings(), **options}
+        self._options = {**options, "settings": with_survivor(options.get("settings") or default_settings())}
         self._surroundings = options.get("surroundings") or failover.Surroundings()
         self._path: Path | None = None
         self._summary: Summary | None = None

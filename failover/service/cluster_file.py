@@ -60,6 +60,10 @@ class ClusterFile:
                 f"a size of 1 would let each of the {len(addresses)} members form a cluster of its own; "
                 "leave the size out"
             )
+        if self.settings.survivor_continues:
+            raise failover.BadSettings(
+                "survivor_continues is for games; a service always needs a majority, so remove the setting"
+            )
         try:
             check_token(self.token)
         except failover.UsageError as error:

@@ -43,7 +43,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
     """Keep a watchdog process running until cancelled, so that peers learn of a crash immediately.
 
     A watchdog is useful only if this member can become the host of other members. It is therefore not started
-    until this member is a voter and has at least one peer.
+    until this member is a voter and has at least one peer. With `Settings.survivor_continues`, a learner has one
+    too, because its crash must be detectable from the moment it is promoted.
     """
     if not context.settings.exit_notice or context.replica.is_witness:
         return
@@ -53,7 +54,7 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         # real processes.
         return
     pid = os.getpid()
-    while not _may_host_others(context):  # noqa: ASYNC110  # cheaper than waking up for every applied entry
+    while not _is_needed(context):  # noqa: ASYNC110  # cheaper than waking up for every applied entry
         await trio.sleep(POLL_INTERVAL_S)
     command = watchdog_command()
     if command is None:
@@ -90,9 +91,11 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         delay_s = min(2 * delay_s, RESTART_DELAY_MAX_S)
 
 
-def _may_host_others(context: NodeContext) -> bool:
+def _is_needed(context: NodeContext) -> bool:
     membership = context.loop.engine.view.membership
-    return membership is not None and context.me in membership.all_voters and len(membership.members) > 1
+    if membership is None or len(membership.members) == 1:
+        return False
+    return context.me in membership.all_voters or bool(context.settings.survivor_continues)
 
 
 async def _run_once(command: list[str], context: NodeContext, transport: UdpTransport) -> None:

@@ -26,6 +26,7 @@ from failover.node.membership.presence import Presence
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.connectivity import FULLY_CONNECTED, Connectivity, Link, failures_survived
+from failover.raft.core import Core
 from failover.raft.status import Role
 
 CONNECTED_S = 2.0
@@ -64,6 +65,8 @@ class LinkMonitor:
         self._connectivity = FULLY_CONNECTED
         self.failures_survived = -1
         """The latest result of `count_failures_survived`. Any thread may read this."""
+        self.survives_crash = False
+        """The value of `Status.survives_crash` as of the same call."""
 
     def poll(self) -> None:
         """Connect to missing members, send the reports that are due, and evaluate the received reports."""
@@ -98,12 +101,22 @@ class LinkMonitor:
         view = self._engine.view
         # Only the leader receives frequent datagrams from every member. The others rely on its presence reports.
         present = self._heard_from(view.members) if view.role is Role.LEADER else self._connected_to_cluster()
-        present &= view.members
+        present = (present & view.members) - (view.exited if view.role is Role.LEADER else frozenset())
         # The previous membership counts too. If the leader failed now, other members might still be using it.
         self.failures_survived = min(
             (failures_survived(each, present, self._connectivity) for each in view.memberships), default=-1
         )
+        self.survives_crash = self.failures_survived > 0 or self._would_continue_alone(present)
         return self.failures_survived
+
+    def _would_continue_alone(self, present: Collection[MemberId]) -> bool:
+        """Return whether this member is one of two voters, and each would continue after the other's crash."""
+        if not self._context.settings.survivor_continues:
+            return False
+        partner = self._engine.with_core(Core.status).partner
+        if partner is None or partner not in present:
+            return False
+        return self._engine.with_peers(lambda peers, _: peers.address_of(partner)) is not None
 
     def reachable(self, members: Collection[MemberId]) -> frozenset[MemberId]:
         """Return this member, and those of `members` for which `MemberStatus.is_connected` is True."""

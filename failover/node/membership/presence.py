@@ -72,6 +72,7 @@ class Presence:
         """The other members that are connected, with their names. Replaced on each change, never modified."""
         self._disconnected_at: dict[MemberId, float] = {}
         self._witnesses: frozenset[MemberId] = frozenset()
+        self._exited: frozenset[MemberId] = frozenset()
         self._cache: tuple[object, tuple[MemberPresence, ...]] = (None, ())
         """The values from which `members` was last built, and the result."""
 
@@ -121,11 +122,14 @@ class Presence:
     # --- inputs ---
 
     def on_view(self, view: CoreView) -> None:
-        """Handle a change of leader, term or membership, and the report of a leader's crash."""
+        """Handle a change of leader, term or membership, and the report of a crash."""
         now = self._loop.clock()
         if view.membership is not None and not view.membership.witnesses <= self._witnesses:
             # A departing witness leaves the Raft membership before its removal is applied, so never forget one.
             self._witnesses |= view.membership.witnesses
+        exited, self._exited = view.exited - self._exited, view.exited
+        for member in sorted(exited):
+            self.disconnect(member)
         if self._last_leader is not None and self._last_leader[1] == view.crashed_term:
             self.disconnect(self._last_leader[0])
             self._last_leader = None
@@ -201,6 +205,8 @@ class Presence:
 
     def _is_connected(self, member: MemberId, now: float, *, is_closing: bool) -> bool:
         report, settings = self._report, self._context.settings
+        if member in self._exited and member in self._expected_since:
+            return False
         is_watched = member in self._expected_since
         if not is_watched and report is not None and (member in report.connected or member in report.disconnected):
             return member in report.connected

@@ -362,14 +362,14 @@ class Engine:
                 self._flush(now, received)
         for member, arrived in _drain(peers.snapshots_done):
             core.on_snapshot_sent(member, now, arrived=arrived)
-        # Handle reports of a host's crash only after the Raft messages. A report is verified against a hash, and
-        # that hash may have just arrived in one of the Raft messages.
+        for member in _drain(peers.restarted):
+            core.on_member_restarted(member, peers.copy_detector.of(member).incarnation)
+            self.defer("message: inbox full", self.listener.on_member_restarted, member)
+        # Handle reports of a crash last. A report is verified against a hash, which may have just arrived in a
+        # Raft message, and is outdated if the member has just reconnected from a new process.
         for secret in _drain(peers.exit_notices):
             if not core.receive_exit_notice(secret, now):
                 self.counters["exit: not from the current host"] += 1
-        for member in _drain(peers.restarted):
-            core.on_member_restarted(member)
-            self.defer("message: inbox full", self.listener.on_member_restarted, member)
 
     def _flush(self, now: float, received_snapshot: object = None) -> None:
         deadline = self._core.idle_deadline(now)

@@ -20,6 +20,7 @@ from failover.raft.policy.backoff import COMMIT_TIMEOUT_MAX_S, COMMIT_TIMEOUT_S,
 from failover.raft.policy.promise_length import PromiseLength
 from failover.raft.policy.ranking import Debounce, Fitness, MemberHealth, Ranking
 from failover.raft.progress import REACHABLE_S, Progress, Sending
+from failover.raft.survivor import ExitReader
 from failover.raft.timing import Timing
 
 REVIEW_INTERVAL_S = 0.1
@@ -33,6 +34,17 @@ HEARTBEATS_MISSED_MAX = 4
 """The maximum number of heartbeats that a learner may have missed and still be promoted to voter.
 
 A learner that has missed more may have shut down.
+"""
+SOLE_VOTER_MISSED_MAX = 2
+"""Replaces `HEARTBEATS_MISSED_MAX` for a sole voter that is meant to survive the crash of any other member.
+
+It would lose its quorum by promoting a learner that had crashed before its watchdog started.
+"""
+SILENT_VOTER_S = 5.0
+"""How long the third of three voters may be unresponsive before it is demoted, with `survivor.py` in use.
+
+The two that remain then survive a crash. The price is that the third cannot help if it returns just as one of them
+loses its connection, so a brief outage must not cost it its vote. A voter that has crashed is demoted at once.
 """
 LATE_LEARNER_S = 0.25
 """How long to delay demoting a closing voter while a learner that could replace it has not responded yet."""
@@ -95,8 +107,10 @@ class LeaderPolicy:
         log: LogReader,
         progress: Mapping[MemberId, Progress],
         state: PolicyState,
+        survivor: ExitReader | None,
         now: float,
     ) -> None:
+        self._survivor = survivor
         self._me, self._timing, self._log, self._progress, self._state = me, timing, log, progress, state
         self.elected_at = now
         self.review_at = now
@@ -148,7 +162,9 @@ class LeaderPolicy:
         # Changing the voters is urgent if a voter is closing or if the leader is a witness. In an urgent case, do
         # not wait for unresponsive voters to return or for learners to prove reliable. A learner that is closing
         # does not make the change urgent. Otherwise members that join only briefly would be promoted needlessly.
-        is_closing = any(each.is_leaving for m, each in self._progress.items() if m in membership.all_voters)
+        leaving = {member for member, each in self._progress.items() if each.is_leaving}
+        leaving |= self._gone(membership, leaving, now)
+        is_closing = not leaving.isdisjoint(membership.all_voters)
         # A member that is still replaying the log could stall the others as a voter. It is promoted only if this
         # leader needs a successor, because the alternative is then to have no host at all.
         needs_successor = is_leaving or me in witnesses
@@ -156,11 +172,13 @@ class LeaderPolicy:
         grace_s, steady_s = (REACHABLE_S, 0.0) if is_urgent else (timing.voter_grace_s, STEADY_S)
         own_hint = self.ranking.smooth(me, self._state.fitness.hint)
         health = {me: MemberHealth(member=me, hint=own_hint, is_witness=me in witnesses, is_leaving=is_leaving)}
+        is_sole_survivor = self._survivor is not None and len(membership.all_voters) == 1
+        missed_max = SOLE_VOTER_MISSED_MAX if is_sole_survivor else HEARTBEATS_MISSED_MAX
         for member, progress in self._progress.items():
             ready_since = progress.update_readiness(
                 self._log.last_index, now, must_have_applied=not needs_successor
             )
-            is_responding = progress.heard_at > now - HEARTBEATS_MISSED_MAX * timing.heartbeat_s
+            is_responding = progress.heard_at > now - missed_max * timing.heartbeat_s
             health[member] = MemberHealth(
                 member=member,
                 hint=self.ranking.smooth(member, progress.hint),
@@ -168,10 +186,25 @@ class LeaderPolicy:
                 is_ready=ready_since <= now,
                 is_steady=is_responding and ready_since <= now - steady_s,
                 has_failed=max(progress.heard_at, self.elected_at) <= now - grace_s,
-                is_leaving=progress.is_leaving,
+                is_leaving=member in leaving,
                 is_deprioritized=progress.is_deprioritized,
             )
         return health
+
+    def _gone(self, membership: Membership, closing: Collection[MemberId], now: float) -> set[MemberId]:
+        """Return the members to treat as if they had closed, so that the voters shrink as players drop out.
+
+        Shrinking to two voters helps only if each of them would survive the other's crash.
+        """
+        if (survivor := self._survivor) is None:
+            return set()
+        gone = {
+            member
+            for member, progress in self._progress.items()
+            if member in survivor.exited or max(progress.heard_at, self.elected_at) <= now - SILENT_VOTER_S
+        }
+        staying = membership.voters.difference(gone, closing, {self._me})
+        return gone if all(map(survivor.has_watchdog, staying)) else gone & membership.learners
 
     def _better_voters(
         self, membership: Membership, health: Mapping[MemberId, MemberHealth], now: float
@@ -289,7 +322,8 @@ class LeaderPolicy:
 
     def _is_staying(self, member: MemberId, now: float) -> bool:
         progress = self._progress.get(member)
-        return progress is not None and progress.is_reachable(now) and not progress.is_leaving
+        has_exited = self._survivor is not None and member in self._survivor.exited
+        return progress is not None and progress.is_reachable(now) and not progress.is_leaving and not has_exited
 
     # --- stalled commits ---
 

@@ -23,6 +23,8 @@ POLICY_MAY_IMPORT = {
     "quorum",
     "timing",
 }
+POLICY_READERS = {("log", "LogReader"), ("survivor", "ExitReader")}
+"""Read-only interfaces to safety-critical state."""
 ENGINE = "node/runtime/engine.py"
 WHITE_BOX = "testing/simulation/"
 """The simulator's checkers inspect private tables to verify their bounds."""
@@ -44,7 +46,7 @@ def violations(path, source):
         return [
             f"the policy imports {module}.{name}"
             for module, name in raft_imports(tree)
-            if module not in POLICY_MAY_IMPORT and (module, name) != ("log", "LogReader")
+            if module not in POLICY_MAY_IMPORT and (module, name) not in POLICY_READERS
         ]
     if path.startswith(("raft/", WHITE_BOX)):
         return []
