@@ -34,7 +34,7 @@ def main() -> int:
     tally = Tally(variation)
     ends = time.monotonic() + 60 * arguments.minutes if arguments.minutes is not None else None
     seeds, first = chosen_seeds(arguments)
-    levels = [level for name, level in LEVELS.items() if arguments.level in (name, "both")]
+    levels = [level for name, level in LEVELS.items() if arguments.level in (name, "all")]
     try:
         for run in run_all(Mixture(levels, seeds, first), variation, arguments.jobs, ends):
             tally.add(run)
@@ -66,8 +66,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--minutes", type=float, help="keep running new seeds for this many minutes")
     parser.add_argument(
         "--level",
-        choices=[*LEVELS, "both"],
-        help="simulate Raft cores, the full stack, or both alternately (default: both, or core with --seed)",
+        choices=[*LEVELS, "all"],
+        help="what to simulate; 'all' alternates between the others (default: all, or core with --seed)",
     )
     parser.add_argument("--jobs", type=int, default=1, help="number of worker processes (default: 1)")
     parser.add_argument("--shrink", action="store_true", help="reduce each failing run to a smaller one")
@@ -90,11 +90,11 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--members", type=int, help="maximum number of initial members")
     arguments = parser.parse_args()
     if arguments.level is None:
-        arguments.level = "both" if arguments.seed is None else "core"
+        arguments.level = "all" if arguments.seed is None else "core"
     if arguments.trace and arguments.seed is None:
         parser.error("--trace requires --seed")
-    if arguments.trace and arguments.level == "both":
-        parser.error("--trace requires --level core or --level stack")
+    if arguments.trace and arguments.level == "all":
+        parser.error("--trace requires a single --level")
     known = {stroke for level in LEVELS.values() for stroke in level.strokes}
     for given, allowed in ((arguments.without, known), (arguments.calm, set(CALM))):
         if unknown := names(given) - allowed:

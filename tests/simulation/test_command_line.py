@@ -102,7 +102,7 @@ def test_failures_are_compared_by_type_and_wording_but_not_by_numbers():
 
 
 def test_levels_get_equal_time_rather_than_equal_numbers_of_seeds():
-    mixture = Mixture(list(LEVELS.values()), range(100), 0)
+    mixture = Mixture([LEVELS["core"], LEVELS["stack"]], range(100), 0)
     given = []
     for level, seed in mixture:
         given.append((level, seed))
@@ -140,7 +140,7 @@ def test_the_stack_level_can_be_selected(command, tmp_path):
 
 @pytest.mark.parametrize(
     "wrong",
-    [["--trace"], ["--without", "luck"], ["--calm", "waves"], ["--seed", "1", "--trace", "--level", "both"]],
+    [["--trace"], ["--without", "luck"], ["--calm", "waves"], ["--seed", "1", "--trace", "--level", "all"]],
 )
 def test_invalid_options_are_rejected(command, wrong, capsys):
     with pytest.raises(SystemExit):
@@ -148,8 +148,8 @@ def test_invalid_options_are_rejected(command, wrong, capsys):
     assert "error:" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("given", "levels"), [(["--seeds", "2"], ["core", "stack"]), (["--seed", "2"], ["core"])])
-def test_both_levels_run_by_default_unless_a_single_seed_is_given(command, capsys, given, levels):
+@pytest.mark.parametrize(("given", "levels"), [(["--seeds", "3"], list(LEVELS)), (["--seed", "2"], ["core"])])
+def test_all_levels_run_by_default_unless_a_single_seed_is_given(command, capsys, given, levels):
     assert command(*given, "--seconds", "1") == 0
     printed = capsys.readouterr().out
     assert [level for level in LEVELS if f"1 runs, {level}" in printed] == levels

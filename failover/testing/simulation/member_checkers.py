@@ -9,6 +9,7 @@ from collections.abc import Iterable
 
 from failover.events import BecomeHost, Event, StopHost, Stopped
 from failover.ids import Epoch, LogIndex, MemberId, Term
+from failover.raft.membership import Membership
 from failover.raft.messages import (
     HandOver,
     Heartbeat,
@@ -166,6 +167,26 @@ class PromisesKept:
                     f"to vote before time {until:.6f}"
                 )
         self.kept += 1
+
+
+class AloneOnlyAfterAnExit:
+    """Checks that the voters change without joint consensus only when one of two has survived the other's exit."""
+
+    def __init__(self) -> None:
+        self.exited: set[MemberId] = set()
+        """The members whose watchdog has reported an exit that no survivor has acted on yet."""
+
+    def commits(self, before: Membership, after: Membership) -> bool:
+        """Check a committed membership change, and return whether a survivor made it."""
+        if before.is_joint or after.is_joint or before.voters == after.voters:
+            return False
+        dropped = before.voters - after.voters
+        if len(before.voters_that_may_host) != 2 or len(before.voters) != 2 or not after.voters < before.voters:
+            raise Violation(f"the voters changed without joint consensus, from {before} to {after}")
+        if not dropped <= self.exited:
+            raise Violation(f"a member continued alone, but no exit of {min(dropped).hex()[:8]} was reported")
+        self.exited -= dropped
+        return True
 
 
 class ExactlyOnce:

@@ -27,6 +27,7 @@ from failover.testing.checkers import (
 from failover.testing.simulation.bounds import check_bounds
 from failover.testing.simulation.computer import Computer, MemberProcess, core_of
 from failover.testing.simulation.member_checkers import (
+    AloneOnlyAfterAnExit,
     EventsInOrder,
     ExactlyOnce,
     FreshReads,
@@ -58,6 +59,7 @@ class Observer:
         self.one_host_session, self.once, self.same_states = OneHostSession(), ExactlyOnce(), SameStates()
         self.one_leader, self.one_history, self.one_vote = OneLeaderPerTerm(), OneHistory(), OneVotePerTerm()
         self.monotonic, self.held, self.promises = MonotonicIndexes(), DurableOnQuorum(), PromisesKept()
+        self.alone = AloneOnlyAfterAnExit()
         self.digest = 0
         """A running checksum of everything observed. Identical runs produce the same value."""
         self._digest_every = digest_every
@@ -117,6 +119,7 @@ class Observer:
         self._seen.pop(process, None)
         if process.sends_exit_notice and process.node is not None:
             self.promises.on_exit_notice(process.node.context.me)
+            self.alone.exited.add(process.node.context.me)
 
     def _before(self, process: MemberProcess, part: object, name: str, hook: Callable[..., None]) -> None:
         call = getattr(part, name)
@@ -288,6 +291,9 @@ class Observer:
             self.once.replied(caller, reply, _key(record))
         if entry.membership is not None and entry.index > len(self.one_history.committed):
             self.world.happened["membership changed"] += 1
+            before = self.one_history.membership
+            if before is not None and self.alone.commits(before, entry.membership):
+                self.world.happened["continued alone"] += 1
         self.one_history.applies(node.context.me, (entry,))
         if entry.index % self._digest_every == 0 and not is_witness:
             digest = process.machine.digest()

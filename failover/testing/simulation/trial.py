@@ -83,6 +83,7 @@ class ClusterTrial:
         faults: The faults to inject, or None for a random configuration.
         witness: Whether to add a witness. If None, the example game gets a witness at random, and any other
             program gets no witness.
+        survivor_continues: The value of that setting in the example game.
         stormy_s: How long to inject faults, in simulated seconds.
         settle: A function that performs final checks. It receives the simulated cluster at the end of the run.
         trace: Called with one line of text for each event in the simulation.
@@ -96,6 +97,7 @@ class ClusterTrial:
         members: int | None = None,
         faults: Faults | None = None,
         witness: bool | None = None,
+        survivor_continues: bool = False,
         stormy_s: float = FAULT_PHASE_S,
         settle: Callable[[SimulatedCluster], None] | None = None,
         trace: Callable[[str], None] | None = None,
@@ -114,7 +116,7 @@ class ClusterTrial:
                 machine=ItemList,
                 serve=self._game.serve if rng.random() < 0.8 else None,
                 play=self._game.play,
-                settings=draw_settings(rng, self.faults.link),
+                settings=replace(draw_settings(rng, self.faults.link), survivor_continues=survivor_continues),
             )
         self.simulation = SimulatedCluster(
             seed,

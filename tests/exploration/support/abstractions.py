@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from failover.raft import candidate, election, leader, member_state, progress
+from failover.raft import candidate, election, leader, member_state, progress, survivor
 from failover.raft.policy import leader_policy, promise_length
 
 UNMEASURED = property(lambda self: 0.0, lambda self, value: None)
@@ -58,6 +58,7 @@ def abstracted() -> Iterator[None]:
         patch.object(member_state.MemberState, "election_round_trip_s", UNMEASURED, create=True),
         patch.object(promise_length.PromiseLength, "on_lease_lost", lambda self, now: None),
         patch.object(leader, "COMMITMENT_ACKS", 1),
+        patch.object(survivor.Survivor, "_count_heartbeat", lambda self, peer: False),
         patch.object(progress, "RoundTrip", NeverRepeated),
         patch.object(progress, "RETRANSMIT_MAX_S", math.inf),
         patch.object(election, "RETRANSMIT_FIRST_S", math.inf),

@@ -17,7 +17,15 @@ from typing import NamedTuple
 from failover.ids import MemberId, Term
 from failover.raft.effects import HardState
 from failover.raft.membership import Membership
-from failover.raft.messages import AppendResponse, Entry, HeartbeatResponse, Message, PreVoteResponse, VoteResponse
+from failover.raft.messages import (
+    AppendResponse,
+    Entry,
+    HeartbeatResponse,
+    Message,
+    PeerCommitment,
+    PreVoteResponse,
+    VoteResponse,
+)
 from tests.exploration.support.checks import History, MemberView, check
 from tests.exploration.support.freezing import Freezer
 from tests.exploration.support.member import Do, ExitNotice, Member, Receive, Sent
@@ -278,6 +286,8 @@ class Cluster:
 def _matters(message: Message | ExitNotice, receivers_term: int, senders_term: int) -> bool:
     if isinstance(message, ExitNotice):
         return True  # it is sent in the clear, so it can be replayed forever
+    if isinstance(message, PeerCommitment):
+        return True  # it is valid in every term
     if isinstance(message, ANSWERS):
         return message.term >= receivers_term
     if isinstance(message, VOTE_ANSWERS):
@@ -287,6 +297,8 @@ def _matters(message: Message | ExitNotice, receivers_term: int, senders_term: i
 
 def _rounded(message: Message) -> Message:
     """Round the message's durations, so that floating-point error does not create distinct states."""
+    if isinstance(message, PeerCommitment):
+        return replace(message, term=Term(0))  # the receiver ignores the term
     if isinstance(message, VOTE_ANSWERS):
         return replace(message, retry_after_s=round(message.retry_after_s, 6))
     if isinstance(message, HeartbeatResponse):

@@ -95,6 +95,8 @@ class Member:
         """Expiry of each promise that the member has sent. The checks keep this record across restarts."""
         self.secret = me
         """The watchdog's secret, which is different for each process."""
+        self.incarnation = 0
+        """The number of the current process, or 0 in a model without `survivor_continues`."""
         self.led_term = Term(0)
         self.core: Core
 
@@ -102,6 +104,7 @@ class Member:
         """Start a new process from the state on disk."""
         self.pending = []
         self.function_until = -math.inf
+        self.incarnation += model.survivor_continues
         self.core = Core(
             self.me,
             timing=model.timing,
@@ -110,6 +113,7 @@ class Member:
             entries=self.entries,
             rng=earliest,
             now=NOW,
+            survivor_incarnation=self.incarnation,
         )
         if self.me in model.watchdogs:
             self.secret, self.led_term = self.secret + b"'", Term(0)
@@ -257,7 +261,7 @@ class Member:
         has_voted = (core.term, core._state.voted_for) != before[:2] and core._state.voted_for is not None
         if has_voted and not (isinstance(action, Do) and action.what == "crash"):
             for holder, until in self.promised.items():
-                if until > NOW:
+                if until > NOW and holder.term < core.term:  # one datagram can cause a vote and then a promise
                     whom = "itself" if core._state.voted_for == self.me else core._state.voted_for.decode()
                     outcome.broken = f"voted for {whom} before its promise to {holder.leader.decode()} expired"
 

@@ -77,6 +77,12 @@ class Model:
     """Maximum number of occurrences of each action: crash, propose, resign, hand over, change, ask, forge."""
     watchdogs: tuple[MemberId, ...] = ()
     """Members whose crashes send an exit notice. Like any message, it may be delayed, duplicated or lost."""
+    survivor_continues: bool = False
+    """If True, one of two voters continues alone after the other's exit notice.
+
+    Handshakes are not modeled, so a member learns of a restart only from the new process's `PeerCommitment`. Unlike
+    the real network layer, the model also delivers messages from and to earlier processes.
+    """
     crashing: tuple[MemberId, ...] = (A, B, C, D)
     hand_over_to: tuple[MemberId, ...] = ()
     changes: tuple[Change, ...] = ()

@@ -10,6 +10,8 @@ def _set(*members: MemberId) -> frozenset[MemberId]:
     return frozenset(members)
 
 
+_PAIR = {"voters": (A, B), "watchdogs": (A, B), "survivor_continues": True, "bundled": True, "rounds_max": 1}
+
 MODELS = (
     Model(
         name="pair",
@@ -159,6 +161,51 @@ MODELS = (
         crashing=(A,),
         term_max=3,
         rounds_max=1,
+    ),
+    Model(
+        name="survivor",
+        about="two voters crash in turn or together, and restarts race the delayed and duplicated exit notices",
+        **_PAIR,
+        rates=((FAST, FAST),),
+        budget={"crash": 2},
+        term_max=3,
+        rounds_more=0,
+    ),
+    Model(
+        name="alone",
+        about="a host of two appends a command and renews its lease while either crashes, up to three times",
+        **_PAIR,
+        rates=((SLOW, FAST), (FAST, SLOW)),
+        budget={"crash": 3, "propose": 1},
+    ),
+    Model(
+        name="decision",
+        about="a host crashes while it stores its decision to continue alone, and crashes again after restarting",
+        **_PAIR,
+        rates=((FAST, FAST),),
+        slow_disks=(A,),
+        passive=(A,),
+        budget={"crash": 3, "propose": 1},
+        term_max=3,
+        ticks_max=2,
+        rounds_more=0,
+    ),
+    Model(
+        name="returning",
+        about="one of two voters is demoted or crashes, and gets its vote back while either crashes",
+        **_PAIR,
+        rates=((FAST, FAST),),
+        budget={"crash": 2, "change": 2},
+        changes=((_set(A), _set(B)), (_set(B), _set(A)), (_set(A, B), _set())),
+    ),
+    Model(
+        name="shrinking",
+        about="three voters become two and then three again, while any of them crash",
+        **{**_PAIR, "voters": (A, B, C), "watchdogs": (A, B, C)},
+        rates=((FAST, FAST, FAST),),
+        budget={"crash": 2, "change": 2},
+        changes=((_set(A, B), _set(C)), (_set(A, B, C), _set())),
+        rounds_more=0,
     ),
 )
 BY_NAME = {model.name: model for model in MODELS}

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover.raft import lease
 from failover.raft.lease import Promise
 from failover.raft.log import Log
 from failover.raft.member_state import MemberState
 from failover.raft.messages import VoteRequest, VoteResponse
+from failover.raft.replication import Replication
+from failover.raft.survivor import Survivor
 from tests.exploration.support.model import Model
 from tests.exploration.support.models import BY_NAME
 from tests.simulation.support.core_bugs import (
@@ -109,6 +111,56 @@ def deposed_host_votes_at_once(patch):
     patch.setattr(Promise, "withheld_until", Promise.until)
 
 
+def proof_outlives_a_restart(patch):
+    """Rule 1: the hash of a peer's earlier process still counts after contact with a later one."""
+
+    def on_commitment(self, sender, message):
+        peer = self._peer(sender)
+        peer.incarnation = max(peer.incarnation, message.incarnation)
+        peer.digest = peer.digest or message.digest
+        peer.is_partner |= message.partner_incarnation == self.incarnation
+
+    patch.setattr(Survivor, "on_commitment", on_commitment)
+
+
+def proof_is_inherited(patch):
+    """Rule 1: a process accepts a hash that was meant for its predecessor."""
+    on_commitment = Survivor.on_commitment
+
+    def accept(self, sender, message):
+        partner = self.incarnation if message.partner_incarnation else 0
+        on_commitment(self, sender, replace(message, partner_incarnation=partner))
+
+    patch.setattr(Survivor, "on_commitment", accept)
+
+
+def partner_is_named_after_the_decision(patch):
+    """Rule 2: a member that has continued alone still names the other as its partner."""
+    patch.setattr(Survivor, "_is_named", lambda self, member, membership: True)
+
+
+def survivor_commits_before_its_decision_is_stored(patch):
+    """Rule 2: a leader commits earlier entries alone while a crash can still undo its decision."""
+    patch.setattr(Replication, "commit_min", property(lambda self: 0, lambda self, value: None), raising=False)
+
+
+def survivor_ignores_a_change_in_progress(patch):
+    """Rule 3: a member of a joint membership continues alone if it has only one other voter."""
+
+    def other_voter(self, membership):
+        others = membership.all_voters - {self._me}
+        return min(others) if self._me in membership.all_voters and len(others) == 1 else None
+
+    patch.setattr(Survivor, "_other_voter", other_voter)
+
+
+def survivor_ignores_a_third_voter(patch):
+    """Rule 3: one of three voters continues alone after the crash of another."""
+    patch.setattr(
+        Survivor, "_other_voter", lambda self, membership: min(membership.voters - {self._me}, default=None)
+    )
+
+
 PLANTED = (
     Planted(any_exit_notice_is_believed, BY_NAME["notice"]),
     Planted(exit_commitment_outlives_its_term, BY_NAME["notice"]),
@@ -126,6 +178,12 @@ PLANTED = (
     Planted(log_is_not_compared, BY_NAME["log"]),
     Planted(vote_leaves_before_it_is_stored, BY_NAME["votes"]),
     Planted(witness_hosts, BY_NAME["witness"]),
+    Planted(proof_outlives_a_restart, BY_NAME["survivor"]),
+    Planted(proof_is_inherited, BY_NAME["survivor"]),
+    Planted(partner_is_named_after_the_decision, BY_NAME["survivor"]),
+    Planted(survivor_commits_before_its_decision_is_stored, BY_NAME["decision"]),
+    Planted(survivor_ignores_a_change_in_progress, BY_NAME["returning"]),
+    Planted(survivor_ignores_a_third_voter, BY_NAME["shrinking"]),
 )
 
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from failover.ids import Term
+from failover.raft.messages import PeerCommitment
 from tests.exploration.support.cluster import Cluster, StateParts
-from tests.exploration.support.member import Do
+from tests.exploration.support.member import Do, Receive
 
 TICKS_MAX = 50
 
@@ -13,7 +14,8 @@ def elect(cluster: Cluster, first: int, candidate: int) -> int:
     """Return a state in which `candidate` is host and all voters know that its log is committed.
 
     The state is reached by real steps from `first`: time passes, only `candidate` campaigns, and every message is
-    delivered once. No messages remain in flight, except to the model's `late` member.
+    delivered once. No messages remain in flight, except to the model's `late` member, and a duplicate of
+    each member's latest `PeerCommitment`.
     """
     cluster.rounds_before = (Term(2), TICKS_MAX)
     parts = cluster.apart(first)
@@ -25,10 +27,21 @@ def elect(cluster: Cluster, first: int, candidate: int) -> int:
             cluster.rounds_before = (host.term, host.rounds)
             if cluster.model.late is not None:
                 parts = _propose(cluster, parts, candidate, cluster.names.index(cluster.model.late))
+            if cluster.model.survivor_continues:
+                _duplicate_commitments(cluster, parts)
             return cluster.together(parts)
         parts = _done(cluster, parts, -1, "time")
         parts[-1] = cluster.history(cluster.histories[parts[-1]]._replace(ticks=0))  # not counted toward ticks_max
     raise AssertionError(f"no host was elected within {TICKS_MAX} ticks")
+
+
+def _duplicate_commitments(cluster: Cluster, parts: StateParts) -> None:
+    for place, sender in enumerate(cluster.names):
+        survivor = cluster.member(parts[2 * place]).core._state.survivor
+        for receiver, peer in survivor._peers.items():
+            message = cluster.action(Receive(sender, (PeerCommitment(Term(0), survivor.incarnation, *peer.sent),)))
+            inbox = 2 * cluster.names.index(receiver) + 1
+            parts[inbox] = cluster.inbox(tuple(sorted((*cluster.inboxes[parts[inbox]], message))))
 
 
 def _propose(cluster: Cluster, parts: StateParts, host: int, late: int) -> StateParts:

@@ -1,11 +1,14 @@
 """A common interface to the two simulators: "core" runs bare Raft cores, and "stack" runs complete members.
 
+"survivor" is the full stack with `survivor_continues`, in short runs of small clusters that crash often.
+
 A `Variation` reduces the run that a seed generates: it can shorten the fault phase, disable faults, or start with
 fewer members. Every variation can be expressed as command-line options, so every run can be replayed.
 """
 
 from __future__ import annotations
 
+import random
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Protocol
@@ -58,7 +61,7 @@ class Runnable(Protocol):
 
 @dataclass(frozen=True)
 class Level:
-    """One of the two simulators, with its faults and the coverage expected of it."""
+    """One kind of simulation, with its faults and the coverage expected of it."""
 
     name: str
     stormy_s: float
@@ -101,27 +104,58 @@ def core_members(seed: int) -> int:
     return plan.voters + plan.learners
 
 
-def stack_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
-    faults, quiet, calm = StackFaults.draw(seed), Link(), variation.calm
+def varied(faults: StackFaults, variation: Variation) -> StackFaults:
+    """Apply the variation to the full-stack simulator's faults."""
+    quiet, calm = Link(), variation.calm
     link = replace(
         faults.link,
         loss=quiet.loss if "loss" in calm else faults.link.loss,
         double=quiet.double if "double" in calm else faults.link.double,
         late=quiet.late if "late" in calm else faults.link.late,
     )
-    faults = replace(
+    return replace(
         faults.without(*(stroke for stroke in FaultKind if stroke.value in variation.without)),
         link=link,
         disk_s=None if "disk" in calm else faults.disk_s,
         files=0.0 if "disk" in calm else faults.files,
         clock_rates=(1.0,) if "clocks" in calm else faults.clock_rates,
     )
-    stormy_s = variation.seconds or STACK_STORMY_S
+
+
+def stack_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
+    faults, stormy_s = varied(StackFaults.draw(seed), variation), variation.seconds or STACK_STORMY_S
     return ClusterTrial(seed, faults=faults, members=variation.members, stormy_s=stormy_s, trace=trace)
 
 
 def stack_members(seed: int) -> int:
     return ClusterTrial(seed).members
+
+
+SURVIVOR_STORMY_S = 12.0
+SURVIVOR_FAULTS = frozenset(
+    FaultKind[name]
+    for name in ("CRASH", "CRASH_HOST", "CRASH_SOON", "CRASH_ALL", "RESTART", "REPLAY_EXIT_NOTICE", "HEAL")
+)
+"""The faults in every survivor run. Each of the other faults is in a quarter of the runs."""
+
+
+def survivor_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
+    rng = random.Random(f"survivor {seed}")
+    strokes = SURVIVOR_FAULTS | {kind for kind in FaultKind if rng.random() < 0.25}
+    faults = replace(StackFaults.draw(seed), strokes=strokes, every_s=rng.choice((0.2, 0.5, 1.0)))
+    return ClusterTrial(
+        seed,
+        faults=varied(faults, variation),
+        members=variation.members or survivor_members(seed),
+        witness=rng.random() < 0.05,
+        survivor_continues=True,
+        stormy_s=variation.seconds or SURVIVOR_STORMY_S,
+        trace=trace,
+    )
+
+
+def survivor_members(seed: int) -> int:
+    return random.Random(f"survivor members {seed}").choice((2, 2, 2, 2, 2, 3, 3, 3, 4, 5))
 
 
 LEVELS = {
@@ -156,5 +190,14 @@ LEVELS = {
         60,
         stack_trial,
         stack_members,
+    ),
+    "survivor": Level(
+        "survivor",
+        SURVIVOR_STORMY_S,
+        tuple(stroke.value for stroke in FaultKind),
+        (*sorted(kind.value for kind in SURVIVOR_FAULTS), "continued alone", "restarted", "QuorumLost", "late"),
+        60,
+        survivor_trial,
+        survivor_members,
     ),
 }  # fmt: skip
