@@ -244,6 +244,21 @@ class Peers:
         active = self.path_to(member)
         return active if isinstance(active, Address) else None
 
+    def receives_exit_notice(self, member: MemberId) -> bool:
+        """Return whether the path to a member can carry an exit notice: it is direct, or via the relay server."""
+        path = self.path_to(member)
+        return isinstance(path, Address) or (path is not None and path.relay == RELAY_SERVER)
+
+    def prepare_exit_notices(self, members: Iterable[MemberId], secret: bytes) -> list[tuple[bytes, Address]]:
+        """Return the datagrams that would report this process's exit to `members`, with their destinations."""
+        notice, prepared = EXIT_NOTICE_HEADER + secret, []
+        for member in filter(self.receives_exit_notice, members):
+            if (address := self.address_of(member)) is not None:
+                prepared.append((notice, address))
+            elif self.relay_server and (relayed := self.relay_server.prepare_last(notice, short_id(member))):
+                prepared.append(relayed)
+        return prepared
+
     @property
     def of_other_generations(self) -> tuple[MemberId, ...]:
         """The connected peers whose generation differs from this member's.

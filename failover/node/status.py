@@ -158,7 +158,7 @@ class Status:
     """Whether the game would continue if any one member's process crashed, while its computer kept running.
 
     This is True if `failures_survived` is at least 1. With `Settings.survivor_continues`, it is also True on each
-    of two voters that have a watchdog and a direct path to each other.
+    of two voters that have a watchdog, and whose path is direct or uses the relay server.
     """
 
     @property

@@ -105,6 +105,11 @@ class CandidateRole:
         """
         self._due = max(self._state.promise.until(), now) + self._stagger_s(now)
 
+    def restart(self, now: float) -> None:
+        """Abandon this member's election round, and campaign again as soon as its promises allow."""
+        self.election = None
+        self.reset_timer(now)
+
     def back_off(self, now: float, at_least_s: float = 0.0) -> None:
         """Campaign again after a random delay."""
         delay_s = self._rng() * max(self._backoff_s(), self._pre_vote_timeout_s)
@@ -200,8 +205,7 @@ class CandidateRole:
         if self.election is not None and self.election.stage is Stage.VOTE:
             return
         leader, is_first = state.leader, self._stagger_s(now) == 0
-        self.election = None
-        self.reset_timer(now)
+        self.restart(now)
         state.leader = None
         is_free = state.host_is_stopped and state.promise.withheld_until() <= now and not self._is_busy(now)
         if leader is not None and is_first and is_free and self.has_vote():

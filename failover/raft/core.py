@@ -252,6 +252,8 @@ class Core:
         is_known = survivor is not None and survivor.on_exit_notice(secret)
         if is_known and self._leader_role is not None:
             self._leader_role.on_member_exited()
+        elif is_known and self._state.membership_alone() is not None:
+            self._candidate_role.restart(now)
         is_leader = self._follower_role.is_exit_notice(secret)
         if is_leader:
             self._on_release(ReleaseNotice(self._state.term, crashed=True), now)

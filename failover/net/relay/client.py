@@ -151,6 +151,10 @@ class RelayClient:
         if not self.send(Operation.FORWARD, mailbox, datagram, now):
             self._counters["server: not registered"] += 1
 
+    def prepare_last(self, datagram: bytes, mailbox: bytes) -> tuple[bytes, Address] | None:
+        """Return what to send, and where, to forward a datagram after this process has ended."""
+        return None if self._session is None else (self._session.seal_last(mailbox, datagram), self._server)
+
     def set_claims(self, tokens: Mapping[bytes, bytes], now: float) -> None:
         """Set the slots to serve, each with its token. The claims are renewed after every new registration."""
         for slot in self._tokens.keys() - tokens.keys():

@@ -51,6 +51,7 @@ SEALED_SIZE_MIN = HEADER_SIZE + 1 + TARGET_SIZE + TAG_SIZE
 SEALED_SIZE_MAX = SEALED_SIZE_MIN + DATAGRAM_SIZE_MAX
 NO_TARGET = bytes(TARGET_SIZE)
 _NONCE_START = bytes(4)
+_LAST_COUNTERS = 2**63
 
 
 class Refusal(IntEnum):
@@ -137,7 +138,7 @@ class Session:
     The relay chooses a new `salt` for each session, so that a replayed REGISTER never leads to the same keys.
     """
 
-    __slots__ = ("_counter", "_head", "_open", "_replay", "_seal", "index")
+    __slots__ = ("_counter", "_head", "_last", "_open", "_replay", "_seal", "index")
 
     def __init__(self, secret: bytes, index: bytes, salt: bytes, *, is_client: bool) -> None:
         up, down = (blake2s(salt, key=secret, person=label).digest() for label in (b"up", b"down"))
@@ -147,6 +148,8 @@ class Session:
         self._head = SEALED_HEAD + index
         self._counter = 0
         self._replay = ReplayWindow()
+        self._last: dict[tuple[bytes, bytes], bytes] = {}
+        """The results of `seal_last`, by target and payload."""
 
     def seal(self, operation: int, target: bytes, payload: bytes) -> bytes:
         """Encrypt one operation into a SEALED datagram."""
@@ -154,6 +157,17 @@ class Session:
         self._counter += 1
         header = self._head + counter
         return header + self._seal(_NONCE_START + counter, b"%c%b%b" % (operation, target, payload), header)
+
+    def seal_last(self, target: bytes, payload: bytes) -> bytes:
+        """Encrypt a FORWARD that stays valid however many datagrams follow, and ends the session when it is sent.
+
+        Its counter is far beyond the ordinary ones, which the relay then rejects as too old.
+        """
+        if (target, payload) not in self._last:
+            ordinary, self._counter = self._counter, _LAST_COUNTERS + len(self._last)
+            self._last[target, payload] = self.seal(Operation.FORWARD, target, payload)
+            self._counter = ordinary
+        return self._last[target, payload]
 
     def open_untrusted(self, data: bytes) -> tuple[int, bytes, bytes]:
         """Return the operation, the target and the payload of a datagram for which `is_sealed` is true.

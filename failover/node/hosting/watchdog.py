@@ -5,24 +5,22 @@ host's lease to expire. The notice must therefore never be sent while the member
 that the member's process has ended, the watchdog waits on an operating system handle for that process. Waiting for
 the member's pipe to close would not be enough, because `exec` and `os.closerange` also close pipes.
 
-A notice is valid only if it contains a secret that the watchdog generates. The member learns only the hash of that
-secret. The code calls this hash the commitment. The member publishes the hash, so that its peers can verify the
-notice.
+A notice is valid only if it contains a secret. The member generates a new secret for each watchdog, and publishes
+only its hash, the commitment. It prepares a datagram with the notice for each peer, but never sends one itself.
 
 This file runs as a script under `python -I -S`, so it may import only the standard library. `watchdog_runner`
 starts the script and exchanges lines of ASCII with it:
 
-    stdin, first line   PID HEADER SOCKET      the member's pid, the notice's header and the member's socket
-    stdout, once        COMMITMENT             the secret's hash, written once the process handle is open
-    stdin, afterwards   IP,PORT IP,PORT ...    the peers' addresses; each line replaces the previous one
+    stdin, first line   PID SOCKET                the member's pid and the member's socket
+    stdout, once        ready                     written once the process handle is open
+    stdin, afterwards   IP,PORT,DATAGRAM ...      what to send after the exit; each line replaces the previous one
 
-HEADER and COMMITMENT are in hex. SOCKET is either a file descriptor, or the result of `socket.share` in hex.
+DATAGRAM is in hex. SOCKET is either a file descriptor, or the result of `socket.share` in hex.
 """
 
 from __future__ import annotations
 
 import _thread
-import hashlib
 import os
 import select
 import socket
@@ -32,7 +30,7 @@ import time
 if sys.platform == "win32":
     import _winapi
 
-SECRET_SIZE = 32
+READY = b"ready\n"
 SEND_DELAYS_S = (0.0, 0.02, 0.04, 0.09)
 """The pause before each transmission of the exit notice, in seconds. The notice, which reports that the member's
 process has ended, is sent 0, 20, 60 and 150 ms after the exit.
@@ -50,8 +48,8 @@ class ProcessHandle:
     If the member dies before the handle is opened, another process might already have its pid. The handle then
     refers to the wrong process, but no false crash report can result:
 
-    1. Peers accept a crash report only if the member has published the hash of the watchdog's secret.
-    2. The watchdog gives that hash to the member only after opening the handle.
+    1. Peers accept a crash report only if the member has published the hash of the secret.
+    2. The member publishes that hash only after the watchdog has opened the handle.
     3. A member that was already dead by then cannot have published the hash.
     """
 
@@ -101,36 +99,35 @@ class Watchdog:
 
     def __init__(self) -> None:
         self._input = open(0, encoding="ascii")  # noqa: SIM115  # a windowed game has no sys.stdin
-        pid, header, shared = self._input.readline().split()
+        pid, shared = self._input.readline().split()
         self._member = ProcessHandle(int(pid))
-        self._header = bytes.fromhex(header)
         if sys.platform == "win32":
             self._socket = socket.fromshare(bytes.fromhex(shared))
         else:
             self._socket = socket.socket(fileno=int(shared))
-        self._destinations: list[tuple[str, int]] = []
+        self._datagrams: list[tuple[bytes, tuple[str, int]]] = []
 
     def run(self) -> None:
-        """Print the hash of a new secret, wait for the member to exit, and then send the secret to its peers."""
-        secret = os.urandom(SECRET_SIZE)
-        os.write(1, hashlib.sha256(secret).hexdigest().encode() + b"\n")
-        _thread.start_new_thread(self._read_destinations, ())
+        """Wait for the member to exit, and then send the datagrams that it has prepared."""
+        os.write(1, READY)
+        _thread.start_new_thread(self._read_datagrams, ())
         if not self._member.wait():
             return
         for delay_s in SEND_DELAYS_S:
             time.sleep(delay_s)
-            for destination in self._destinations:
+            for datagram, destination in self._datagrams:
                 try:
-                    self._socket.sendto(self._header + secret, destination)
+                    self._socket.sendto(datagram, destination)
                 except OSError:
                     # Ignore the error. It is enough that one peer receives the crash report, because the peers
                     # forward the report to each other.
                     continue
 
-    def _read_destinations(self) -> None:
+    def _read_datagrams(self) -> None:
         try:
             for line in self._input:
-                self._destinations = [self._parse_address(word) for word in line.split()]
+                if line.endswith("\n"):  # the member may have died in the middle of a line
+                    self._datagrams = [self._parse(word) for word in line.split()]
         finally:
             if not self._member.wait(EXIT_GRACE_S):
                 # The member's process closed the pipe but is still running, for example after an `exec`. That
@@ -138,11 +135,11 @@ class Watchdog:
                 # release it.
                 os._exit(0)
 
-    def _parse_address(self, word: str) -> tuple[str, int]:
-        ip, port = word.split(",")
+    def _parse(self, word: str) -> tuple[bytes, tuple[str, int]]:
+        ip, port, datagram = word.split(",")
         if self._socket.family == socket.AF_INET6 and ":" not in ip:
             ip = f"::ffff:{ip}"
-        return ip, int(port)
+        return bytes.fromhex(datagram), (ip, int(port))
 
 
 def main() -> None:

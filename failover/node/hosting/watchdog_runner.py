@@ -1,10 +1,9 @@
 """Starts and supervises the watchdog, the helper process that reports this member's crash to its peers.
 
-This module keeps the watchdog informed of the peers' addresses. The watchdog's crash report contains a secret.
-This module sends the hash of that secret to the peers in advance, so that they can verify the report.
+The crash report contains a secret. This module sends the hash of that secret to the peers in advance, so that they
+can verify the report, and keeps the watchdog supplied with a datagram for each peer's current path.
 
-The watchdog only makes failover faster. If anything goes wrong here, the other members detect a crash through the
-usual timeout.
+If anything goes wrong here, the other members treat a crash like a power cut, and detect it through a timeout.
 """
 
 from __future__ import annotations
@@ -22,8 +21,9 @@ from typing import Any, cast
 import trio
 
 from failover import inherited_files
-from failover.net.datagram import EXIT_NOTICE_HEADER
+from failover.net.datagram import EXIT_NOTICE_HEADER, EXIT_NOTICE_SIZE
 from failover.net.sockets import Transport, UdpTransport
+from failover.node.hosting.watchdog import READY
 from failover.node.hosting.watchdog_command import watchdog_command
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.surroundings import system_clock
@@ -103,20 +103,20 @@ async def _run_once(command: list[str], context: NodeContext, transport: UdpTran
     async with _open_process(command, transport.fileno()) as process:
         assert process.stdin is not None and process.stdout is not None
         shared = _share_socket(transport.fileno(), process.pid)
-        await process.stdin.send_all(f"{os.getpid()} {EXIT_NOTICE_HEADER.hex()} {shared}\n".encode())
-        # Give the watchdog the peers' addresses first, and publish the hash of its secret afterward. Peers accept
-        # the watchdog's crash report as soon as they have the hash, so the watchdog must be able to reach them by
-        # then.
-        sent = _destinations(context)
+        await process.stdin.send_all(f"{os.getpid()} {shared}\n".encode())
+        # Give the watchdog the datagrams first, and publish the hash of the secret afterward. Peers rely on the
+        # crash report as soon as they have the hash, so the watchdog must be able to reach them by then.
+        secret = os.urandom(EXIT_NOTICE_SIZE - len(EXIT_NOTICE_HEADER))
+        sent, commitment = _datagrams(context, secret), hashlib.sha256(secret).digest()
         await process.stdin.send_all(sent)
-        commitment = await _receive_commitment(process.stdout)
+        await _wait_until_ready(process.stdout)
         context.exit_notice.watchdog = process
         if not context.exit_notice.is_on:
             return
         context.loop.command(lambda core, _: core.set_exit_commitment(commitment))
         with suppress(trio.BrokenResourceError):
             while process.poll() is None:
-                if (current := _destinations(context)) != sent:
+                if (current := _datagrams(context, secret)) != sent:
                     await process.stdin.send_all(sent := current)
                 await trio.sleep(POLL_INTERVAL_S)
 
@@ -169,27 +169,24 @@ def _share_socket(descriptor: int, pid: int) -> str:
         return str(descriptor)
 
 
-async def _receive_commitment(stream: trio.abc.ReceiveStream) -> bytes:
+async def _wait_until_ready(stream: trio.abc.ReceiveStream) -> None:
     reply = b""
     with trio.move_on_after(START_TIMEOUT_S):
         async for data in stream:
             reply += data
             if b"\n" in reply or len(reply) > _REPLY_SIZE_MAX:
                 break
-    text = reply[:_REPLY_SIZE_MAX].decode("ascii", "replace").strip()
-    with suppress(ValueError):
-        if len(commitment := bytes.fromhex(text)) == hashlib.sha256().digest_size:
-            return commitment
-    raise ChildProcessError(f"the watchdog replied {text!r}" if text else "the watchdog did not reply")
+    if reply != READY:
+        text = reply[:_REPLY_SIZE_MAX].decode("ascii", "replace").strip()
+        raise ChildProcessError(f"the watchdog replied {text!r}" if text else "the watchdog did not reply")
 
 
-def _destinations(context: NodeContext) -> bytes:
-    """Encode the other members' addresses as a line of input for the watchdog process.
+def _datagrams(context: NodeContext, secret: bytes) -> bytes:
+    """Encode the crash report for each other member, as a line of input for the watchdog process.
 
-    Members that are reachable only through a relay are omitted. Voters come first, because they elect the next
-    host.
+    Voters come first, because they elect the next host.
     """
     membership = context.loop.engine.view.membership
     members = [*sorted(membership.all_voters), *sorted(membership.learners)] if membership else []
-    addresses = context.loop.with_peers(lambda peers, _: [peers.address_of(member) for member in members])
-    return " ".join(f"{each.ip},{each.port}" for each in addresses if each is not None).encode() + b"\n"
+    prepared = context.loop.with_peers(lambda peers, _: peers.prepare_exit_notices(members, secret))
+    return " ".join(f"{to.ip},{to.port},{datagram.hex()}" for datagram, to in prepared).encode() + b"\n"

@@ -116,7 +116,7 @@ class LinkMonitor:
         partner = self._engine.with_core(Core.status).partner
         if partner is None or partner not in present:
             return False
-        return self._engine.with_peers(lambda peers, _: peers.address_of(partner)) is not None
+        return self._engine.with_peers(lambda peers, _: peers.receives_exit_notice(partner))
 
     def reachable(self, members: Collection[MemberId]) -> frozenset[MemberId]:
         """Return this member, and those of `members` for which `MemberStatus.is_connected` is True."""

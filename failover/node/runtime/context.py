@@ -82,8 +82,8 @@ class ExitNoticeSwitch:
     def turn_off(self) -> None:
         """Kill the watchdog process, so that it can no longer report this member's exit.
 
-        Peers accept an exit report only if it contains a secret that the watchdog alone knows. After this method
-        returns, no process can send a valid report.
+        Peers accept an exit report only if it contains a secret that the watchdog alone would send. After this
+        method returns, no process sends a valid report.
         """
         self.is_on = False
         if (watchdog := self.watchdog) is not None:

@@ -270,9 +270,9 @@ class MemberProcess(Process):
         """Let the watchdog, if there is one, report the crash to the other members."""
         if self.has_watchdog and self.node is not None and self.node.context.exit_notice.is_on:
             self.sends_exit_notice = True
-            world, notice = self.world, EXIT_NOTICE_HEADER + self._exit_secret
-            world.exit_notices.append(notice)
-            for address in filter(None, map(self.node.engine._peers.address_of, self.node.directory.members)):
+            world, peers = self.world, self.node.engine._peers
+            world.exit_notices.append(EXIT_NOTICE_HEADER + self._exit_secret)
+            for notice, address in peers.prepare_exit_notices(self.node.directory.members, self._exit_secret):
                 for delay_s in EXIT_NOTICE_DELAYS_S:
                     world.time.after(delay_s, partial(world.network.carry, notice, self.socket, address))
 

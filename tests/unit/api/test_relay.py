@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import random
 from dataclasses import replace
 
@@ -112,6 +113,27 @@ async def test_a_relayed_game_and_its_code_survive_the_hosts_crash(world, loss):
     await others[0].member.request(b"x" * 50_000)
     newcomer = await world.open(ticket=f" {code.lower().replace('-', chr(0x2013))} ", relay=relay.name)
     await until(lambda: newcomer.member.state == (b"x" * 50_000,))
+
+
+@pytest.mark.parametrize("victim", [0, 1])
+async def test_the_relay_forwards_an_exit_notice_that_was_prepared_long_before(world, victim):
+    relay, secret = Relay(world), b"s" * 32
+    players, _ = await start_game(world, relay.name, 2, settings=failover.Settings(survivor_continues=True))
+    gone, survivor = players[victim], players[1 - victim]
+    for player, own in ((gone, secret), (survivor, b"t" * 32)):  # there are no watchdogs in virtual time
+        digest = hashlib.sha256(own).digest()
+        player.member._parts.loop.command(lambda core, _, digest=digest: core.set_exit_commitment(digest))
+    await until(lambda: gone.member.survives_crash and survivor.member.survives_crash)
+    peers = gone.member._parts.engine._peers
+    prepared = peers.prepare_exit_notices([survivor.member.id], secret)
+    await gone.member.request(b"x" * 50_000)
+    assert peers.prepare_exit_notices([survivor.member.id], secret) == prepared, "a nonce has only one use"
+    await crash(world, gone)
+    world.air.cut.discard(gone.address)
+    for datagram, address in prepared:
+        world.air.carry(datagram, gone.address, address)
+    with trio.fail_after(0.1):
+        assert await survivor.member.request(b"alone") == b"1"
 
 
 async def test_joining_takes_only_a_few_round_trips(world):

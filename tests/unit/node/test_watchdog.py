@@ -1,6 +1,5 @@
 """The watchdog's life cycle, with members on real sockets in this process. Crashes are in tests/processes."""
 
-import hashlib
 import os
 import socket
 import subprocess
@@ -148,14 +147,14 @@ def test_a_dual_stack_socket_sends_the_notice_despite_errors_and_without_os_pidf
         try:
             receiver.bind(("127.0.0.1", 0))
             receiver.settimeout(DEADLINE_S)
-            lines = f"{member.pid} abcd {sender.fileno()}\n127.0.0.1,0 127.0.0.1,{receiver.getsockname()[1]}\n"
+            port = receiver.getsockname()[1]
+            lines = f"{member.pid} {sender.fileno()}\n127.0.0.1,0,ff 127.0.0.1,{port},abcd\n127.0.0.1,{port},ab"
             member.stdin.write(lines.encode())
             member.stdin.flush()
-            commitment = member.stdout.readline()
+            assert member.stdout.readline() == watchdog.READY
         finally:
             member.kill()
             sender.close()
         notice, source = receiver.recvfrom(100)
-    assert notice[:2] == b"\xab\xcd"
-    assert hashlib.sha256(notice[2:]).hexdigest().encode() == commitment.strip()
+    assert notice == b"\xab\xcd", "an incomplete line is ignored"
     assert source[1] == sender.address.port
