@@ -163,7 +163,7 @@ class GenerationMeetings:
         """Apply the rule to one running peer, and return whether this member must join it."""
         theirs, lineage = meeting.theirs, self._generations.lineage()
         shared, matched = self._shared(theirs)
-        has_host = self._engine.view.leader is not None
+        has_host = self._has_host()
         we_played = self._has_played(matched)
         if meeting.sent != (has_host, we_played):
             meeting.sent = has_host, we_played
@@ -188,6 +188,13 @@ class GenerationMeetings:
         )
         is_allowed = self._context.settings.rejoins and meeting.generation != self._refused_by
         return must_join and is_allowed and self._may_join(meeting)
+
+    def _has_host(self) -> bool:
+        """Return whether this side has a leader. After a pause, a member may follow one that has forked."""
+        leader = self._engine.view.leader
+        return leader is not None and leader not in self._engine.with_peers(
+            lambda peers, _: peers.of_other_generations
+        )
 
     def _shared(self, theirs: Lineage) -> tuple[Ancestor, LogIndex]:
         """Return the newest generation in common with a peer, and the index up to which the two logs match."""
@@ -244,7 +251,7 @@ class GenerationMeetings:
         self, member: MemberId, has_played: bool | None = None, matched: int = 0, *, is_new: bool = False
     ) -> None:
         """Send this member's lineage. Unless the peer is known to have a new library, send both forms."""
-        line, has_host = self._generations.lineage()[:LINEAGE_MAX], self._engine.view.leader is not None
+        line, has_host = self._generations.lineage()[:LINEAGE_MAX], self._has_host()
         message = LineageWithMoves(line, has_host, has_played, LogIndex(matched))
         self._loop.with_peers(lambda peers, now: peers.send_to_joiner(member, message, now))
         if not is_new:

@@ -5,6 +5,7 @@ generations.
 from __future__ import annotations
 
 import json
+import math
 import os
 from pathlib import Path
 
@@ -619,4 +620,26 @@ async def test_a_member_that_was_left_behind_can_be_removed_and_then_needs_a_new
         new = await world.open(ticket=await other.member.invite(), name="A")
         assert [each.id for each in new.member.members] == [other.member.id, new.member.id]
         for player in (new, other):
+            await player.close()
+
+
+async def test_a_member_that_resumes_after_a_pause_does_not_report_the_forked_leader_as_its_host() -> None:
+    async with trio.open_nursery() as nursery:
+        world, frozen_at = World(nursery, Air()), [math.inf]
+        host = await world.open(create=True)
+        await until(lambda: host.member.is_host)
+        ticket = await host.member.invite()
+        paused = await world.open(ticket=ticket, clock=lambda: min(trio.current_time(), frozen_at[0]))
+        await until(lambda: voters(host) == 2)
+        await settled([host, paused])
+        frozen_at[0] = trio.current_time()  # the member's timers stop, so it keeps following the host
+        await go_alone(world, host)
+        world.air.cut.clear()
+        await until(lambda: host.events(GenerationMet))
+        await trio.sleep(1.0)
+        assert not any(met.has_host for met in host.events(GenerationMet))
+        assert host.member.is_host
+        frozen_at[0] = math.inf
+        await until(lambda: paused.events(Stopped))
+        for player in (host, paused):
             await player.close()
