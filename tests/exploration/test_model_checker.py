@@ -26,6 +26,10 @@ NEAR = (
     "log_is_not_compared",
     "membership_counts_when_committed",
     "witness_hosts",
+    "proof_is_inherited",
+    "partner_is_named_after_the_decision",
+    "survivor_ignores_a_change_in_progress",
+    *long("proof_outlives_a_restart", "survivor_ignores_a_third_voter"),
 )
 
 
@@ -41,7 +45,7 @@ def test_no_guarantee_is_violated_in_the_first_states(model, states):
 def test_a_planted_bug_is_found_and_its_trace_is_printed(name):
     bug = next(bug for bug in PLANTED if bug.name == name)
     with bug.active():
-        search, found = find(bug, 3 * STATES_MAX)
+        search, found = find(bug, 10 * STATES_MAX)
         assert found.broken is not None
         lines = list(format_trace(search.cluster, found))
     assert lines[-1] == f"Violation: {found.broken}."

@@ -19,18 +19,27 @@ from tests.simulation.support.core.trial import Trial
 from tests.simulation.support.levels import LEVELS, Variation
 
 ROOT = Path(__file__).parents[2]
-SEEDS = {"core": (*range(6), 8, 9, 10, 14, 15, 17, 21, 22, 23), "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32)}
+SEEDS = {
+    "core": (*range(6), 8, 9, 10, 14, 15, 17, 21, 22, 23),
+    "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32),
+    "survivor": tuple(range(12)),
+}
 """Quick seeds that together cover all expected events. Use `python -m tests.simulation` to find others."""
-LONG_SEEDS = {"core": (6, 7, 11, 12, 13, 16, 18, 19, 20, 113, 221), "stack": (0, 2, 3, 5, 6, 7, 9, 30, 61)}
+LONG_SEEDS = {
+    "core": (6, 7, 11, 12, 13, 16, 18, 19, 20, 113, 221),
+    "stack": (0, 2, 3, 5, 6, 7, 9, 30, 61),
+    "survivor": tuple(range(12, 40)),
+}
 ALSO_EXPECTED = {
     "core": ("witness led", "fitness changed", "snapshot kept", "stopped: higher term"),
     "stack": (
         "asked again after a restart", "witnessed", "witness led", "witness restored", "MemberConnected",
         "MemberDisconnected",
     ),
+    "survivor": (),
 }  # fmt: skip
 """Events that `SEEDS` must cover in addition to `Level.must_occur`."""
-INCONCLUSIVE_SHARE_MAX = {"core": 1 / 20, "stack": 1 / 10}
+INCONCLUSIVE_SHARE_MAX = {"core": 1 / 20, "stack": 1 / 10, "survivor": 1 / 10}
 """The limit on the share of runs that cannot check liveness, because the healthy members lost their quorum."""
 
 

@@ -170,13 +170,14 @@ class Cluster:
             elif "write" in seen.own:
                 found.append((place, self.by_itself["write"]))
             for kind, left in zip(self.kinds, budget, strict=True):
-                if left and self._may(kind, seen, self.names[place]):
+                if left and self._may(kind, seen, self.names[place], left):
                     found += [(place, action) for action in self._rationed[kind]]
         return found
 
-    def _may(self, kind: str, seen: MemberView, name: MemberId) -> bool:
+    def _may(self, kind: str, seen: MemberView, name: MemberId, left: int) -> bool:
         if kind == "crash":
-            return name in self.model.crashing
+            order = self.model.crash_order
+            return name == order[-left] if order else name in self.model.crashing
         if kind == "forge":
             return True
         return seen.is_host if kind == "propose" else seen.leads is not None

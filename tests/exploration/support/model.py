@@ -80,10 +80,12 @@ class Model:
     survivor_continues: bool = False
     """If True, one of two voters continues alone after the other's exit notice.
 
-    Handshakes are not modeled, so a member learns of a restart only from the new process's `PeerCommitment`. Unlike
-    the real network layer, the model also delivers messages from and to earlier processes.
+    Handshakes are not modeled, so a member learns of a restart only from the new process's `PeerCommitment`.
+    Unlike the real network layer, the model also delivers messages from and to earlier processes.
     """
     crashing: tuple[MemberId, ...] = (A, B, C, D)
+    crash_order: tuple[MemberId, ...] = ()
+    """If set, the members crash only in this order, which lets the search go deeper."""
     hand_over_to: tuple[MemberId, ...] = ()
     changes: tuple[Change, ...] = ()
     passive: tuple[MemberId, ...] = ()

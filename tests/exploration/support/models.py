@@ -186,6 +186,7 @@ MODELS = (
         slow_disks=(A,),
         passive=(A,),
         budget={"crash": 3, "propose": 1},
+        crash_order=(B, A, A),
         term_max=3,
         ticks_max=2,
         rounds_more=0,

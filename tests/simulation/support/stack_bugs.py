@@ -13,6 +13,7 @@ from failover.node.runtime.engine import Engine
 from failover.node.runtime.event_queue import EventQueue
 from failover.raft.core import Core
 from failover.raft.member_state import MemberState
+from failover.raft.survivor import Survivor
 from failover.state.deduplication import IdempotencyTable
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
@@ -24,6 +25,17 @@ from tests.simulation.support.core_bugs import (
     votes_while_promised,
 )
 from tests.simulation.support.planted import STACK, Bug
+
+
+def silence_counts_as_an_exit(patch: pytest.MonkeyPatch) -> None:
+    membership_alone = Survivor.membership_alone
+
+    def without_proof(self, membership):
+        exited, self.exited = self.exited, frozenset(self._peers)
+        alone, self.exited = membership_alone(self, membership), exited
+        return alone
+
+    patch.setattr(Survivor, "membership_alone", without_proof)
 
 
 def reply_before_commit(patch: pytest.MonkeyPatch) -> None:
@@ -123,7 +135,14 @@ PAUSES = Faults(
 ALL_CRASH = Faults(every_s=0.5, strokes=frozenset({FaultKind.CRASH_ALL}))
 """Crashes all computers at once; each restarts within a second."""
 
+PAIR = {
+    "members": 2,
+    "witness": False,
+    "survivor_continues": True,
+    "faults": Faults(every_s=0.4, strokes=frozenset({FaultKind.CUT_HOST, FaultKind.HEAL}), files=0.0),
+}
 STACK_BUGS = (
+    Bug(silence_counts_as_an_exit, STACK, 0, PAIR),
     Bug(clock_is_read_before_the_socket, STACK, 2),
     Bug(read_numbers_restart_at_one, STACK, 15),
     Bug(witness_hosts, STACK, 0, {"members": 2, "witness": True}),
