@@ -106,7 +106,7 @@ async def _run_once(command: list[str], context: NodeContext, transport: UdpTran
         await process.stdin.send_all(f"{os.getpid()} {shared}\n".encode())
         # Give the watchdog the datagrams first, and publish the hash of the secret afterward. Peers rely on the
         # crash report as soon as they have the hash, so the watchdog must be able to reach them by then.
-        secret = os.urandom(EXIT_NOTICE_SIZE - len(EXIT_NOTICE_HEADER))
+        secret = context.surroundings.entropy(EXIT_NOTICE_SIZE - len(EXIT_NOTICE_HEADER))
         sent, commitment = _datagrams(context, secret), hashlib.sha256(secret).digest()
         await process.stdin.send_all(sent)
         await _wait_until_ready(process.stdout)
