@@ -102,10 +102,10 @@ async def open_witness(
 
     If the storage already belongs to a witness, that witness resumes. Otherwise a new witness joins with `ticket`.
 
-    With a witness, a game of two players survives one crash, and a game of four players survives two crashes. The
-    witness needs none of the game's code, so it works with any game that uses this library. A cluster admits at
-    most one witness. The cluster makes the witness a voter only if an extra voter lets the cluster survive more
-    crashes. Otherwise, the witness only stores the log.
+    With a witness, a game of two players survives the loss of one computer, and a game of four the loss of two.
+    The witness needs none of the game's code, so it works with any game that uses this library. A cluster admits
+    at most one witness. The cluster makes the witness a voter only if an extra voter lets the cluster survive more
+    failures. Otherwise, the witness only stores the log.
 
     Args:
         storage: The path of the storage file, or a `Storage`. It must not be a player's storage, because a player

@@ -94,7 +94,7 @@ def witness(
     relays: tuple[str, ...],
     settings_file: BinaryIO | None,
 ) -> None:
-    """Run a witness, so that a two-player game can continue if one player's computer crashes.
+    """Run a witness, so that a two-player game can continue if one player's computer is lost.
 
     A witness is a member that votes in host elections but does not play. The remaining player and the witness form
     a majority, so the game can continue. The game does not have to be installed on the witness's computer. One

@@ -150,8 +150,8 @@ class Room(Generic[View]):
     def survives_crash(self) -> bool:
         """Whether the game would continue if it crashed or was killed on any one computer.
 
-        Two computers are enough, because a computer that keeps running reports the crash to the other. That report
-        needs a direct path, not a relay. The value can be False for about a second after a player joins or leaves.
+        Two computers are enough, because a computer that keeps running reports the crash to the other. The value
+        can be False for about a second after a player joins or leaves.
         """
         return self._link.survives_crash
 
