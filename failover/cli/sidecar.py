@@ -122,6 +122,13 @@ def _write_client(language: str, output: Path | None) -> None:
     "the same settings on all members.",
 )
 @click.option(
+    "--survivor-continues",
+    is_flag=True,
+    help="Keep the game running as players crash one after another, down to the last one. A saved game can then "
+    "be resumed only with the player who remained last. Use it on all members. Works with any --settings "
+    "except those that set voters_kept, such as steady.",
+)
+@click.option(
     "--bind",
     default="::",
     show_default=True,
@@ -193,6 +200,7 @@ def sidecar(
     log_json: bool,
     create: bool,
     found: bool,
+    survivor_continues: bool,
     **options: Any,
 ) -> None:
     """Run a member for a game that is not written in Python.
@@ -209,6 +217,13 @@ def sidecar(
         return
     if output is not None:
         raise click.UsageError("--output requires --client")
+    if survivor_continues:
+        try:
+            options["settings"] = replace(options["settings"], survivor_continues=True)
+        except failover.BadSettings as error:
+            raise click.UsageError(
+                f"--survivor-continues cannot be combined with these --settings: {error}"
+            ) from None
     configure_logging(log_level, log_file, as_json=log_json)
     token = secrets.token_hex(16)
     if parent_pid is not None:

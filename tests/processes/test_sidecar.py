@@ -10,9 +10,11 @@ import sys
 import time
 
 import pytest
+from click.testing import CliRunner
 
+from failover.cli.sidecar import sidecar
 from tests.processes.support.sidecars import sidecars
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S, wait_for
 
 
 @pytest.fixture
@@ -116,6 +118,28 @@ def test_a_game_resumes_from_its_storage_file_after_its_sidecar_is_killed(start,
     again = start(*storage).play()
     again.hear("ready")
     assert [each["body"] for each in again.heard if each["type"] == "command"] == ["before"]
+
+
+def test_with_survivor_continues_one_of_two_sidecars_plays_on_after_the_other_is_killed(start, tmp_path):
+    def options(name):
+        return "--survivor-continues", "--settings", "internet", "--name", name, "--storage", str(tmp_path / name)
+
+    running = start("--create", *options("ada"))
+    ada = running.play()
+    ben = start("--ticket", ada.ask("invite")["value"], *options("ben")).play()
+    ada.ask("request", body="before")
+    wait_for(lambda: all(game.ask("status")["value"]["survives_crash"] for game in (ada, ben)), "the watchdogs")
+    running.process.kill()
+    assert ben.ask("request", body="alone")["type"] == "command"
+    back = start(*options("ada")).play()
+    back.ask("request", body="back")
+    assert [each["body"] for each in back.heard if each["type"] == "command"] == ["before", "alone", "back"]
+    assert not {each["type"] for each in ben.heard + back.heard} & {"quorum_lost", "generation_began", "rejoined"}
+
+
+def test_survivor_continues_is_refused_with_settings_that_keep_voters():
+    result = CliRunner().invoke(sidecar, ["--survivor-continues", "--settings", "steady"])
+    assert result.exit_code == 2 and "cannot be combined with these --settings" in result.output
 
 
 def test_a_frozen_game_blocks_no_other_member_and_misses_no_commands(start):
