@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from demo_game.client.host_changes import HostChanges
-from demo_game.play.host_change_text import awaited_players, players_needed
+from demo_game.play.host_change_text import NO_REROLL, awaited_players, players_needed
 from demo_game.rules.palette import TEXT, Colour
 from demo_game.table.table import Phase, Table
 from demo_game.window.drawing.page import Box, Page
@@ -23,12 +23,15 @@ NO_HOST_BANNER_DELAY_S = 0.15
 NAMES_MAX = 2
 """The number of missing players that fit beside the banner's buttons."""
 LAYER = 8
+TEXT_LAYER = LAYER + 2
+"""The layer of the banner's message, by which the probe recognizes it."""
 SIZES = (18.0, 16.0, 14.0)
 """Font sizes for the banner, largest first.
 
-If the text is too wide, the player names in it are shortened first. A smaller font is used only if the text is
-still too wide.
+If the text is too wide even for the smallest, the sentence about the dice moves to a second line. Player names are
+shortened only as a last resort.
 """
+LINE_HEIGHT = 19.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,8 +76,7 @@ def choose_banner(changes: HostChanges, now: float, table: Table) -> Banner | No
 def banner(page: Page, context: ScreenContext, box: Box) -> bool:
     """Draw the current status banner. Return False if there is no banner to draw, and True otherwise.
 
-    The banner is as wide as its text requires, and is centered in `box`. If the text does not fit, the player
-    names in it are shortened.
+    The banner is as wide as its text requires, and is centered in `box`.
     """
     client = context.client
     shown = (
@@ -87,15 +89,14 @@ def banner(page: Page, context: ScreenContext, box: Box) -> bool:
     buttons = [(name, text, page.frame_context.measure(text, 15.0, False) + 32) for name, text in shown.actions]
     beside = sum(width + 10 for _, _, width in buttons)
     room = box.width - 48 - beside
-    for size in SIZES:
-        text = page.format_to_fit(shown.message, shown.names, size, room, bold=True)
-        if page.frame_context.measure(text, size, True) <= room:
-            break
-    wide = min(room, page.frame_context.measure(text, size, True)) + 48 + beside
+    lines, size = _fit(page, shown, room)
+    wide = min(room, max(page.frame_context.measure(line, size, True) for line in lines)) + 48 + beside
     x = box.x + (box.width - wide) / 2
     page.base += LAYER
     page.panel(Box(x, box.y, wide, box.height), _BACKGROUNDS[shown.tone])
-    page.write(text, x + 24, box.middle[1], size, TEXT, room=wide - 46 - beside, bold=True, layer=2)
+    for number, line in enumerate(lines):
+        y = box.middle[1] + LINE_HEIGHT * (number - (len(lines) - 1) / 2)
+        page.write(line, x + 24, y, size, TEXT, room=wide - 46 - beside, bold=True, layer=2)
     right = x + wide - 10
     for name, label, width in reversed(buttons):
         spot = Box(right - width, box.y + 8, width, box.height - 16)
@@ -105,3 +106,13 @@ def banner(page: Page, context: ScreenContext, box: Box) -> bool:
         right -= width + 10
     page.base -= LAYER
     return True
+
+
+def _fit(page: Page, shown: Banner, room: float) -> tuple[list[str], float]:
+    """Return the lines and the font size with which the banner's text fits the width `room`."""
+    for size in SIZES:
+        if page.frame_context.measure(shown.text, size, True) <= room:
+            return [shown.text], size
+    first = shown.message.removesuffix(f" {NO_REROLL}")
+    second = [NO_REROLL] if first != shown.message else []
+    return [page.format_to_fit(first, shown.names, SIZES[-1], room, bold=True), *second], SIZES[-1]
