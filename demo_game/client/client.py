@@ -96,6 +96,8 @@ class Client:
         self._sampled: tuple[float, failover.Status] | None = None
         """The status that `poll` has yet to process, and when it was taken."""
         self._journaled = {"ticket": "", "code": ""}
+        self._survives_crash = False
+        """The value of `Status.survives_crash` that was last written to the journal."""
         self._is_giving_up = self._is_closing = self._is_discarded = False
         self._closed: Future[None] = Future()
         self._turn_mark: tuple[object, float] = (None, 0.0)
@@ -265,8 +267,13 @@ class Client:
 
     @property
     def crash_warning(self) -> str:
-        """A warning if one crash would pause the game although three or more players are connected, or ""."""
+        """A warning if losing one computer would pause a game of three or more connected players, or ""."""
         return self._crash_warning.text
+
+    @property
+    def crash_note(self) -> str:
+        """A note on what the game survives if it depends on exactly two computers, or ""."""
+        return self._crash_warning.note
 
     @property
     def pending(self) -> Command | None:
@@ -449,11 +456,11 @@ class Client:
             case failover.Stopped(error=error):
                 self.failure, self.was_removed = error, error is None
             case failover.MemberJoined(name=name, is_witness=True):
-                self._notify(f"{name} joined as a witness. A two-player game now continues if one player crashes.")
+                self._notify(f"{name} joined as a witness. A two-player game now survives the loss of a computer.")
             case failover.MemberDisconnected(member, name):
                 # A disconnected player is marked as away on their seat, but a witness has no seat.
                 if any(each.id == member and each.is_witness for each in self._member.members):
-                    self._notify(f"{name} disconnected. A two-player game now pauses if one player crashes.")
+                    self._notify(f"{name} disconnected. A two-player game now pauses if a computer is lost.")
             case failover.MemberLeft(member, name=name, was_removed=True) if member != self.me:
                 self.lasting_ticket = ""
                 self._notify(f"{name} was removed from the table. Existing tickets no longer work.")
@@ -465,6 +472,9 @@ class Client:
         if sampled is not None:
             sampled_at, self.status = sampled
             self.host_changes.on_status(self.status, sampled_at, now)
+            if self.status.survives_crash != self._survives_crash:
+                self._survives_crash = self.status.survives_crash
+                self.config.journal.write("protection", survives_crash=self._survives_crash)
         if self.status is not None:
             # A member's link stays up for seconds after a crash, so other evidence of a disconnect counts too.
             gone: set[bytes] = {each.id for each in self._member.members if not each.is_connected}

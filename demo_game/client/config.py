@@ -86,8 +86,13 @@ class SessionConfig:
     def settings(self) -> failover.Settings:
         """The member's settings. mDNS is off on loopback, where it could only trigger a firewall prompt."""
         # A replay begins at the latest snapshot that this member has restored, so snapshots should stay rare.
-        timing = failover.Timing(snapshot_replay_s=math.inf)
-        return failover.Settings(timing=timing, port_mapping=self.map_port, lan_discovery=not self.is_on_loopback)
+        timing = replace(failover.Settings().timing, snapshot_replay_s=math.inf)
+        return failover.Settings(
+            timing=timing,
+            survivor_continues=True,
+            port_mapping=self.map_port,
+            lan_discovery=not self.is_on_loopback,
+        )
 
     def as_solo(self) -> SessionConfig:
         """Return a copy for a solo game, which contacts neither a relay nor the router."""

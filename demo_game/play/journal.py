@@ -12,7 +12,7 @@ from __future__ import annotations
 import json
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self, TextIO
 
@@ -63,6 +63,12 @@ def read(path: Path) -> Iterator[dict[str, Any]]:
     """Yield the records in a journal file, skipping any line that a killed process left incomplete."""
     with path.open(encoding="utf-8", errors="replace") as lines:
         yield from parsed(lines)
+
+
+def survives_crash(records: Sequence[Mapping[str, Any]]) -> bool:
+    """Return whether a player's latest process last reported that the game would survive a crash."""
+    latest = next((each for each in reversed(records) if each["kind"] in ("player", "protection")), None)
+    return latest is not None and bool(latest.get("survives_crash"))
 
 
 def parsed(lines: Iterable[str]) -> Iterator[dict[str, Any]]:

@@ -18,6 +18,15 @@ ONLY_LINK = (
     "One player is the only link between the others. If they drop out, the game pauses. A relay fixes this."
 )
 TOO_MANY_OFFLINE = "Too many players are offline. If one more drops out, the game pauses."
+TWO_COMPUTERS = (
+    "With two computers, play continues if one game crashes, but pauses if a computer loses power, freezes or "
+    "goes offline. A third player or a witness covers that."
+)
+TWO_UNPROTECTED = (
+    "These two computers cannot confirm each other's crashes, so the game pauses if either drops out. A third "
+    "player or a witness covers that."
+)
+"""Shown if the two are connected through a relay, or if one has no watchdog or runs an older version."""
 
 _RELAY_PROBLEMS = (
     ("did not accept the access key", "the relay rejected the access key", "Ask its owner for the key."),
@@ -46,16 +55,33 @@ def code_reach(relay: failover.RelayStatus | None, how: str) -> str:
     return f"Works only on this network right now: {cause}. {remedy}".rstrip()
 
 
+def tolerance(status: failover.Status) -> str:
+    """Describe which failures the game would survive right now."""
+    count = status.failures_survived
+    if count > 0:
+        return f"Survives the loss of {count} computer{'' if count == 1 else 's'} at a time."
+    if status.survives_crash:
+        return "Survives a crashed game, but not a lost computer."
+    return "Cannot survive another failure."
+
+
 class CrashWarning:
-    """Warns when a game with three or more connected players would not survive the loss of one of them."""
+    """Tells the players when the game would not survive the loss of one computer.
+
+    With three or more connected players, that is a fault and gets a warning. With two, it is normal and gets a
+    note, which states whether the game would at least survive a crash.
+    """
 
     def __init__(self) -> None:
         self.text = ""
         """`ONLY_LINK`, `TOO_MANY_OFFLINE`, or "" if there is nothing to warn about."""
+        self.note = ""
+        """`TWO_COMPUTERS`, `TWO_UNPROTECTED`, or "" unless the game depends on exactly two computers."""
         self._since: float | None = None
+        self._unprotected_since: float | None = None
 
     def update(self, status: failover.Status, now: float) -> bool:
-        """Update `text` from the member's status, and return True if there is a new warning to announce."""
+        """Update `text` and `note` from the member's status. Return True if there is a new warning to announce."""
         before = self.text
         players = sum(each.is_connected and each.kind != "witness" for each in status.members)
         if status.failures_survived != 0 or players < 3:
@@ -65,4 +91,15 @@ class CrashWarning:
         elif now - self._since >= WARN_AFTER_S:
             is_voter_offline = any(each.votes and not each.is_connected for each in status.members)
             self.text = TOO_MANY_OFFLINE if is_voter_offline else ONLY_LINK
+        self._update_note(status, players, now)
         return self.text not in ("", before)
+
+    def _update_note(self, status: failover.Status, players: int, now: float) -> None:
+        if players != 2 or status.failures_survived != 0:
+            self._unprotected_since, self.note = None, ""
+        elif status.survives_crash:
+            self._unprotected_since, self.note = None, TWO_COMPUTERS
+        elif self._unprotected_since is None:
+            self._unprotected_since, self.note = now, ""
+        elif now - self._unprotected_since >= WARN_AFTER_S:
+            self.note = TWO_UNPROTECTED

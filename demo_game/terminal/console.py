@@ -224,6 +224,8 @@ def _status_lines(client: Client) -> list[str]:
         lines.append(HOW_TO_SIT)
     if client.crash_warning:
         lines.append(f"Warning: {client.crash_warning}")
+    if client.crash_note and is_lobby:
+        lines.append(client.crash_note)
     if (lost := changes.quorum) is not None:
         awaited = awaited_players(lost).format(*lost.missing)
         lines.append(f"  Waiting for {awaited} to reconnect ({lost.reachable} of {lost.voters} voters online).")

@@ -452,4 +452,5 @@ class Game:
 def _summary(client: Client, now: float) -> object:
     """Return the displayed values that change without an event. The window redraws when they change."""
     status = texts.status_summary(client.status) if client.status is not None else None
-    return status, client.agreement.summary(now), client.code, client.ticket, client.crash_warning
+    warnings = client.crash_warning, client.crash_note
+    return status, client.agreement.summary(now), client.code, client.ticket, warnings

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from demo_game.portability import replace_file
 from demo_game.rules import rules
 from demo_game.table.table import Table
-from demo_game.window.drawing.page import Page
+from demo_game.window.drawing.page import Page, Text
 from demo_game.window.game import Game
 
 if TYPE_CHECKING:
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from demo_game.window.drawing.painter import Painter
 
 ANSWERS_KEPT = 50
+BANNERS_KEPT = 50
 
 
 class Probe:
@@ -43,6 +44,12 @@ class Probe:
 
         Each is the time from a key press or click until the first frame that showed a changed game state.
         """
+        self._banners: deque[tuple[float, str]] = deque(maxlen=BANNERS_KEPT)
+        """The time at which each recent banner was first drawn, and its text as drawn.
+
+        A banner expires, so a test that is slow to read the file would otherwise miss it.
+        """
+        self._banner = ""
 
     def record_input(self, game: Game) -> None:
         """Record when a key press or click happened, so that its latency can be measured."""
@@ -63,6 +70,7 @@ class Probe:
         if self._input is not None and self._input[1] is not None and table is not self._input[1]:
             self._answers.append((time.perf_counter() - self._input[0]) * 1_000)
             self._input = None
+        self._record_banner(page)
         pixels = size[0] / page.frame_context.width
         boxes = {t.name: [v * pixels for v in (t.box.x, t.box.y, t.box.width, t.box.height)] for t in page.targets}
         facts = {
@@ -76,16 +84,25 @@ class Probe:
             "size": size,
             "targets": boxes,
             "texts": [[text.text, text.layer] for text, _ in painter.widths()],
-            "table": None if game.client is None else _facts(game, game.client, pixels),
+            "banners": list(self._banners),
+            "table": None if game.client is None else _facts(game, game.client, pixels, page.frame_context.now),
         }
         beside = self._path.with_suffix(".new")
         beside.write_text(json.dumps(facts), encoding="utf-8")
         replace_file(beside, self._path)
 
+    def _record_banner(self, page: Page) -> None:
+        from demo_game.window.screens.host_banner import TEXT_LAYER  # noqa: PLC0415 - imports the failover library
 
-def _facts(game: Game, client: Client, pixels: float) -> dict[str, Any]:
+        text = " ".join(item.text for item in page.items if isinstance(item, Text) and item.layer == TEXT_LAYER)
+        if text and text != self._banner:
+            self._banners.append((page.frame_context.now, text))
+        self._banner = text
+
+
+def _facts(game: Game, client: Client, pixels: float, now: float) -> dict[str, Any]:
     """Return the values that tests check, taken from the game state and from the map on screen."""
-    table, now = client.table, game.now()
+    table = client.table
     position = table.position
     from demo_game.window.screens.host_banner import choose_banner  # noqa: PLC0415 - imports the failover library
 
@@ -114,6 +131,7 @@ def _facts(game: Game, client: Client, pixels: float) -> dict[str, Any]:
         "agreement": client.agreement.summary(now),
         "term": client.status.term if client.status is not None else 0,
         "votes": sum(each.votes for each in client.status.members) if client.status is not None else 0,
+        "survives_crash": client.status is not None and client.status.survives_crash,
         **_map(game, pixels),
     }
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from demo_game.play.network_text import TWO_COMPUTERS
 from demo_game.table.commands import Chat, Join, Surrender
 from tests.processes.support.hexhold_terminal import Terminal
 from tests.support.waiting import DEADLINE_S
@@ -13,19 +14,20 @@ from tests.support.waiting import DEADLINE_S
 
 @pytest.fixture
 def players(tmp_path, observer):
-    """Ada and Ben in a match. Ben has crashed, and Ada has continued alone and surrendered, which is a move."""
+    """Ada and Ben in a match. Ben has lost power, and Ada has continued alone and surrendered (a move)."""
     ada, ben = Terminal(tmp_path, "Ada"), Terminal(tmp_path, "Ben")
     try:
         ada.start("host", "--players", "2", "--map", "small")
         ben.start("join", ada.sees(r"(failover1-\w+)\s")[1])
         ada.applies(Join("Ben"))
+        ada.sees(TWO_COMPUTERS)
         ben.type("ready", "say ready")
         ada.applies(Chat("ready"))
         ada.type("ready", "start")
         for player in (ada, ben):
             player.sees("(?i)round 1")
         observer.wait_for_host(voters=2)
-        ben.kill()
+        ben.lose_power()
         ada.continue_alone()
         ada.type("surrender")
         ada.applies(Surrender())

@@ -19,6 +19,7 @@ from demo_game.play import journal as records
 from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
 from demo_game.table.commands import Attack, decode_order_untrusted
+from tests.support.power_cut import kill_silently
 from tests.support.waiting import DEADLINE_S, wait_for
 
 GAME = (sys.executable, "-m", "demo_game")
@@ -86,10 +87,13 @@ def start(stack: ExitStack, *arguments, **options) -> Player:
     return player
 
 
-def kill_the_host(players: list[Player]) -> Player:
+def kill_the_host(players: list[Player], *, silently: bool = False) -> Player:
     """Kill the current host. On a busy computer, that may no longer be the first player."""
     host = wait_for(lambda: next((player for player in players if player.is_host()), None), "a host")
-    host.end(signal.SIGKILL)
+    if silently:
+        kill_silently(host.process)
+    else:
+        host.end(signal.SIGKILL)
     return host
 
 
@@ -181,7 +185,7 @@ def witness(folder: Path, ticket: str = "") -> Iterator[Witness]:
         opened.process.stdout.close()
 
 
-def test_two_players_with_a_witness_continue_when_the_host_is_killed(stack, tmp_path, observer):
+def test_two_players_with_a_witness_continue_when_the_host_loses_power(stack, tmp_path, observer):
     ada = start(stack, tmp_path, "Ada", "host", "--players", "2", "--map", "small")
     ticket = ada.ticket()
     bjoern = start(stack, tmp_path, "Björn", "join", ticket=ticket)
@@ -193,7 +197,7 @@ def test_two_players_with_a_witness_continue_when_the_host_is_killed(stack, tmp_
     third = stack.enter_context(witness(tmp_path / "third"))  # resumes from its storage file, without a ticket
     third.wait_for("Voting as a witness for Ada and Björn")
     observer.wait_for_host()
-    host = kill_the_host([ada, bjoern])
+    host = kill_the_host([ada, bjoern], silently=True)
     killed, survivor = time.monotonic(), bjoern if host is ada else ada
     wait_for(lambda: survivor.answers_since(killed + 0.1) > 2, "the survivor to make moves")
     assert third.end(signal.SIGINT) == 0

@@ -35,8 +35,8 @@ class InWindow:
         self._window.type(text)
         self._window.keys("Return")
 
-    def kill(self):
-        self._window.kill()
+    def lose_power(self):
+        self._window.lose_power()
 
     def has_left_the_game(self):
         self._window.sees_scene("menu")
@@ -68,7 +68,7 @@ def ada(tmp_path):
 
 
 @pytest.mark.parametrize("front_end", [InWindow, InTerminal])
-def test_a_player_joins_late_is_kicked_crashes_rejoins_and_is_removed(front_end, ada, request, tmp_path):
+def test_a_player_joins_late_is_kicked_loses_power_rejoins_and_is_removed(front_end, ada, request, tmp_path):
     def until(condition, what):
         return wait_for(lambda: (ada.poll(), condition())[1], what)
 
@@ -105,10 +105,10 @@ def test_a_player_joins_late_is_kicked_crashes_rejoins_and_is_removed(front_end,
     ben.sit()
     until(bens_seat, "Ben to take a seat again")
 
-    # The game continues without a crashed player, whose member is therefore superseded when it returns.
+    # The game continues without a player who lost power, whose member is therefore superseded when it returns.
     until(lambda: sum(each.votes for each in ada.status.members) == 2, "Ben to become a voter")
-    ben_says("about to crash")
-    ben.kill()
+    ben_says("about to lose power")
+    ben.lose_power()
     until(lambda: ada.host_changes.quorum, "the loss of the quorum")
     ada.continue_alone()
     until(lambda: ada.is_host and bens_seat().away_ms, "Ada to continue alone")

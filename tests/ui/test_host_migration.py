@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+from demo_game.play.network_text import TWO_COMPUTERS
 from demo_game.window.screens.board import BLOCK_S
 from failover.raft.timing import LEASE_FRACTION
 from tests.conftest import Require
@@ -54,8 +55,10 @@ def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen:
         assert target in {other.name for other in left} and cause == "crashed"
         assert gap_ms > 0
         chat = re.compile(rf"{target} is now the host. No dice were rerolled. \d+ ms")
-        assert chat.search(" ".join(window.words)), "the chat shows the migration and its duration"
-        assert f"Network: {host.name} is offline" in window.words
+        window.see(
+            lambda f, chat=chat: chat.search(" ".join(t[0] for t in f["texts"])), "the migration in the chat"
+        )
+        window.sees_words(f"Network: {host.name} is offline")
     # The killed player cannot move. The others end their own turns, and a bot takes over after 30 seconds.
     mover = turn_of(left) if left[0].table["seat"] in {w.table["place"] for w in left} else None
     if mover is not None:
@@ -195,7 +198,7 @@ def test_host_that_is_cut_off_from_the_network_is_replaced_and_rejoins(screen: S
 
 
 @pytest.mark.long
-def test_two_players_and_a_witness_survive_a_crash(screen: Screen) -> None:
+def test_two_players_and_a_witness_survive_a_power_cut(screen: Screen) -> None:
     ada = hosted(screen, players=2)
     bjorn = joined_by_code(screen, "Björn", [ada])
     command = [
@@ -216,11 +219,12 @@ def test_two_players_and_a_witness_survive_a_crash(screen: Screen) -> None:
         started(windows)
         ada.keys("F2")
         ada.sees_words("Witness")
+        ada.sees_words("Survives the loss of 1 computer")
         ada.keys("F2")
         host = host_of(windows)
         other = bjorn if host is ada else ada
         killed_at = time.monotonic()
-        host.kill()
+        host.lose_power()
         moved_from(host, other, killed_at)
         assert other.table["is_host"]
         if other.table["place"] == other.table["seat"]:
@@ -239,11 +243,30 @@ def test_headless_player_reports_its_state_digest(screen: Screen) -> None:
         play_until_digests_match([ada], headless=1)
 
 
-def test_survivor_of_a_two_player_game_can_continue_alone(screen: Screen) -> None:
-    windows = game_of(screen, "Björn")
+def test_one_of_two_players_plays_on_after_a_crash_but_is_asked_after_a_power_cut(screen: Screen) -> None:
+    windows = [hosted(screen, players=2)]
+    windows.append(joined_by_code(screen, "Björn", windows))
+    for window in windows:
+        window.see(lambda f: TWO_COMPUTERS in " ".join(t[0] for t in f["texts"]), "the note about two computers")
+    started(windows)
+    wait_for_votes(windows)
+    crashed = host_of(windows)
+    survivor = next(window for window in windows if window is not crashed)
+    place, killed_at = crashed.table["place"], time.monotonic()
+    crashed.kill()
+    assert moved_from(crashed, survivor, killed_at)[0] == survivor.name
+    survivor.see(lambda f: f["table"]["away"][place], "the crashed player's seat to be marked as away")
+    back = screen.open(crashed.name, "menu", "--anim", "off")
+    back.click("rejoin")
+    back.sees_scene("board")
+    back.see(lambda f: f["table"]["place"] == place and not f["table"]["away"][place], "its old seat")
+    windows = [survivor, back]
+    wait_for_votes(windows)
+    assert not [text for window in windows for _, text in window.facts["banners"] if "Waiting" in text]
+
     host = host_of(windows)
     other = next(window for window in windows if window is not host)
-    host.kill()
+    host.lose_power()
     other.sees_words(f"Waiting for {host.name} to reconnect")
     assert other.table["banner"][0] == "alone"
     turn = other.table["turn"]

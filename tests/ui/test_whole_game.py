@@ -51,7 +51,7 @@ def play_until(windows: list[Window], done: object, deadline: float) -> None:
 def test_full_game_survives_two_host_crashes_and_all_replays_match(screen: Screen) -> None:
     deadline = time.monotonic() + 4 * DEADLINE_S
     ada = table_from_the_menu(screen)
-    # Two players need a third voter to survive a crash, so add a spectator.
+    # A spectator votes too, so it may become the host.
     bjorn = joined_by_code(screen, "Björn", [ada])
     watcher = joined_by_code(screen, "Chloé", [ada, bjorn])
     watcher.sees_words("Spectating. All seats are taken.")

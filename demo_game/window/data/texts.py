@@ -98,7 +98,8 @@ def status_summary(status: failover.Status) -> tuple[object, ...]:
         (m.name, role_of(m), m.hint // 16, None if m.round_trip_ms is None else round(m.round_trip_ms))
         for m in status.members
     )
-    return (status.host, status.next_hosts, status.relay and status.relay.problem, *machines)
+    tolerance = status.failures_survived, status.survives_crash
+    return (status.host, status.next_hosts, status.relay and status.relay.problem, tolerance, *machines)
 
 
 def fitness_percent(hint: int) -> int:

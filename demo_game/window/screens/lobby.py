@@ -85,6 +85,9 @@ class Lobby(Screen):
             page.paragraph(client.crash_warning, above.inset(16, 4), 15.0, AMBER, layer=2)
         elif self._previous_game is not None and self._is_empty:
             rejoin_button(page, "back", above, self._previous_game)
+        elif client.crash_note:
+            page.panel(above, CARD)
+            page.paragraph(client.crash_note, above.inset(12, 6), 13.5, QUIET, layer=2)
         return page
 
     @property

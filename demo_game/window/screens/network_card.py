@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from demo_game.play.network_text import tolerance
 from demo_game.rules.palette import AMBER, GREEN, QUIET, RED, TEXT
 from demo_game.window.data import texts
 from demo_game.window.drawing.page import Box, Page
@@ -42,9 +43,7 @@ class Network(Card):
         text = f"Next host: {following[0]} ({following[1]})" if following else "No other player can host."
         colour = GREEN if following else AMBER
         page.write(text, box.right, y, 15.0, colour, room=box.width - 520, anchor="right", layer=2)
-        survives = status.failures_survived
-        many = f"{survives} crash{'' if survives == 1 else 'es'} at a time" if survives > 0 else "0 crashes"
-        page.write(f"Tolerates {many}.", box.right, y + 22, 15.0, QUIET, room=400, anchor="right", layer=2)
+        page.write(tolerance(status), box.right, y + 22, 15.0, QUIET, room=500, anchor="right", layer=2)
         is_down = status.relay is not None and not status.relay.is_connected
         page.write(
             texts.relay_state(status.relay),
@@ -57,6 +56,9 @@ class Network(Card):
         )
         if client.crash_warning:
             page.write(client.crash_warning, box.x, y + 66, 15.0, AMBER, room=box.width, layer=2)
+        elif client.crash_note:
+            page.paragraph(client.crash_note, Box(box.x, y + 56, box.width, 40), 15.0, QUIET, gap=1.3, layer=2)
+            y += 12
         self._migrations(page, Box(box.x, y + 96, box.width, box.bottom - y - 96))
 
     def _members(self, page: Page, box: Box, status: failover.Status) -> None:

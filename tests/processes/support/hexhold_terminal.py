@@ -10,6 +10,7 @@ from pathlib import Path
 
 from demo_game.play import journal
 from demo_game.table.commands import decode_order_untrusted
+from tests.support.power_cut import kill_silently
 from tests.support.waiting import wait_for
 
 
@@ -38,6 +39,10 @@ class Terminal:
             self.process.kill()
             self.process.wait()
             self.process.stdin.close()
+
+    def lose_power(self) -> None:
+        kill_silently(self.process)
+        self.process.stdin.close()
 
     def type(self, *lines: str) -> None:
         print(*lines, sep="\n", file=self.process.stdin, flush=True)

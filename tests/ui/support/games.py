@@ -6,13 +6,14 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from itertools import dropwhile
+from operator import itemgetter
 from typing import Any
 
 from demo_game.rules import rules
 from demo_game.rules.bots import Skill, decide
 from demo_game.table.agreement import BROADCAST_INTERVAL_S
 from demo_game.table.machine import DIGEST_EVERY
-from demo_game.window.screens.host_banner import BANNER_S
 from tests.ui.support.screen import Screen, Window, until
 
 QUICK = ("--map", "small", "--turn", "0", "--anim", "off")
@@ -69,9 +70,11 @@ def started(windows: list[Window]) -> None:
 
 
 def wait_for_votes(windows: list[Window]) -> None:
-    """Wait until every window sees all members as voters, up to a maximum of three."""
+    """Wait until every window sees all members as voters, up to three, and the game would survive a crash."""
     for window in windows:
-        window.see(lambda f: f["table"]["votes"] >= min(len(windows), 3), "all voters")
+        window.see(
+            lambda f: f["table"]["votes"] >= min(len(windows), 3) and f["table"]["survives_crash"], "all voters"
+        )
 
 
 def game_of(screen: Screen, *names: str, options: tuple[str, ...] = ()) -> list[Window]:
@@ -101,8 +104,8 @@ def host_of(windows: list[Window]) -> Window:
     def settled() -> Window | None:
         seen = []
         for _ in range(5):
-            hosts = [window for window in windows if window.table.get("is_host")]
-            seen.append((hosts, {window.table["term"] for window in windows}))
+            tables = [(window, window.table) for window in windows]
+            seen.append(([w for w, table in tables if table["is_host"]], {table["term"] for _, table in tables}))
             time.sleep(0.06)
         (first, terms), agreed = seen[0], all(each == seen[0] for each in seen)
         return first[0] if agreed and len(first) == len(terms) == 1 else None
@@ -122,24 +125,18 @@ def turn_of(windows: list[Window]) -> Window:
 
 
 def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float, str]:
-    """Wait until `seen_by` reports a migration away from `host`, and check its banner.
+    """Wait until `seen_by` reports a migration away from `host`, and has drawn its banner in full.
 
     Returns the new host's name, the gap in milliseconds and the cause. Only migrations after `since`, a
     `time.monotonic` value, count.
     """
 
-    def look(facts: dict[str, Any]) -> list[list[Any]]:
+    def announced(facts: dict[str, Any]) -> list[list[Any]] | None:
         moves = [move for move in facts["table"]["moves"] if move[6] > since]
-        first = next((number for number, move in enumerate(moves) if move[0] == host.name), len(moves))
-        return moves[first:]
-
-    # Under heavy load, the host may migrate again before the first new host has committed a command.
-    moves = seen_by.see(
-        lambda facts: found if (found := look(facts)) and found[-1][5] else None,
-        f"a migration away from {host.name}",
-    )
-    facts = seen_by.facts
-    if look(facts) == moves:
+        moves = list(dropwhile(lambda move: move[0] != host.name, moves))
+        # Under heavy load, the host may migrate again before the first new host has committed a command.
+        if not moves or not moves[-1][5]:
+            return None
         source, target, gap_ms, cause, *_ = moves[-1]
         role = "the host again" if source == target else "now the host"
         subject = "You are" if target == seen_by.name else f"{target} is"
@@ -147,9 +144,9 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
         if source != target:
             verb = "timed out" if cause == "silent" else cause
             words = f"{'You' if source == seen_by.name else source} {verb}. {words}"
-        has_expired = not facts["table"]["banner"] and time.monotonic() - moves[-1][6] >= BANNER_S
-        assert facts["table"]["banner"] == ["moved", words] or has_expired
-        assert words in [text[0] for text in facts["texts"]], "the banner is on the screen"
+        return moves if words in [text for at, text in facts["banners"] if at > since] else None
+
+    moves = seen_by.see(announced, f"the banner for a migration away from {host.name}")
     assert all(before == after for *_, before, after, _ in moves if after), f"the dice changed: {moves}"
     _, target, gap_ms, cause, *_ = moves[0]
     return target, gap_ms, cause
@@ -204,8 +201,9 @@ def attackable(window: Window) -> tuple[int, int]:
 
 def play_once(window: Window) -> bool:
     """Make one move with the mouse and keyboard if it is this player's turn, and return whether it was."""
-    table = window.table
-    if table["phase"] != "PLAY" or table["seat"] != table["place"] or window.facts["overlays"]:
+    facts = window.facts
+    table = facts["table"]
+    if table["phase"] != "PLAY" or table["seat"] != table["place"] or facts["overlays"]:
         return False
     position = rules.parse_position(table["position"])
     move = decide(position, Skill.MEDIUM)
@@ -217,6 +215,6 @@ def play_once(window: Window) -> bool:
         window.click_at(*table["spots"][move.target])
     deadline = time.monotonic() + 1.0
     before = (table["turn"], table["step"])
-    while time.monotonic() < deadline and (window.table["turn"], window.table["step"]) == before:
+    while time.monotonic() < deadline and itemgetter("turn", "step")(window.table) == before:
         time.sleep(0.02)
     return True

@@ -22,7 +22,7 @@ from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import opening_error
 from demo_game.client.host_changes import HostChange, HostChanges
 from demo_game.play.home_folder import STORAGE
-from demo_game.play.network_text import ONLY_LINK
+from demo_game.play.network_text import ONLY_LINK, TWO_COMPUTERS, TWO_UNPROTECTED
 from demo_game.play.recorder import GameRecorder
 from demo_game.replay.replay import Replay
 from demo_game.rules import balance, rules
@@ -74,6 +74,7 @@ class Played:
     code: str = ""
     code_error: str = ""
     crash_warning: str = ""
+    crash_note: str = ""
     pending: Any = None
     pending_s: float = 1.0
     error: str = ""
@@ -325,6 +326,12 @@ def shots() -> Iterator[Shot]:
     for name, code, relay in (("internet", "T9XB-K7QF-3MDA", RELAY), ("relay-down", "WWWW-WWWW-WWWW", RELAY_DOWN)):
         yield f"lobby-{name}", at(Lobby, with_relay(played(few, ticket=TICKET, code=code), relay))
     yield "lobby-only-link", at(Lobby, played(ready, ticket=TICKET, code="K7QF-3MDA", crash_warning=ONLY_LINK))
+    pair = replace(few, seats=few.seats[:2], options=Options(players=2))
+    for name, note in (("two", TWO_COMPUTERS), ("two-unprotected", TWO_UNPROTECTED)):
+        client = played(pair, ticket=TICKET, code="K7QF-3MDA", crash_note=note)
+        client.status = replace(client.status, failures_survived=0, survives_crash=note == TWO_COMPUTERS)
+        yield f"lobby-{name}", at(Lobby, client)
+        yield f"network-{name}", at(Lobby, client, Network)
     yield "lobby-guest", at(Lobby, played(lobby_table, place=3, me=member_id(3), is_host=False))
     mine = with_turn_of(table_of(6, 61), 0)
     yield "board", at(Board, played(mine))

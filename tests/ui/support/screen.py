@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
+from tests.support.power_cut import kill_silently
 from tests.support.waiting import DEADLINE_S
 from tests.ui.support.pixels import Pixels, read_window
 
@@ -163,9 +164,8 @@ class Window:
         """Describe the window's contents for a failure message."""
         facts = self.facts
         moves = (facts.get("table") or {}).get("moves")
-        return (
-            f"{facts.get('scene')} {facts.get('overlays')} {[t[0] for t in facts.get('texts', [])]} moves {moves}"
-        )
+        texts = [text[0] for text in facts.get("texts", [])]
+        return f"{facts.get('scene')} {facts.get('overlays')} {texts} moves {moves} banners {facts.get('banners')}"
 
     def errors(self) -> str:
         """Return the last 3,000 characters of the process's output."""
@@ -274,6 +274,10 @@ class Window:
         """Kill the process to simulate a crash."""
         self.process.kill()
         self.process.wait()
+
+    def lose_power(self) -> None:
+        """Kill the process and its watchdog, so that the other players get no exit notice."""
+        kill_silently(self.process)
 
 
 class Screen:

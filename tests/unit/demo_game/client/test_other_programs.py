@@ -43,7 +43,7 @@ def test_the_client_reports_that_the_witness_has_disconnected(tmp_path: Path) ->
             wait_for(lambda: client.is_open)
             with failover.start_member(WitnessMachine(), ticket=ticket, name="Pi", bind="127.0.0.1"):
                 wait_for(lambda: [each.is_connected for each in client._member.members] == 3 * [True])
-            toast = "Pi disconnected. A two-player game now pauses if one player crashes."
+            toast = "Pi disconnected. A two-player game now pauses if a computer is lost."
             wait_for(lambda: client.poll() and toast in client.notices)
         finally:
             client.close()

@@ -15,7 +15,16 @@ from demo_game.cli import main
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import opening_error
 from demo_game.play.join_errors import explain_unreachable
-from demo_game.play.network_text import ONLY_LINK, TOO_MANY_OFFLINE, WARN_AFTER_S, CrashWarning, code_reach
+from demo_game.play.network_text import (
+    ONLY_LINK,
+    TOO_MANY_OFFLINE,
+    TWO_COMPUTERS,
+    TWO_UNPROTECTED,
+    WARN_AFTER_S,
+    CrashWarning,
+    code_reach,
+    tolerance,
+)
 from demo_game.window.data.saved import Saved
 from demo_game.window.screens.lobby import Lobby
 from demo_game.window.screens.network_card import Network
@@ -202,3 +211,23 @@ def test_the_crash_warning_appears_once_after_a_delay_and_ends_with_its_cause(pl
     warning.update(replace(status, failures_survived=1), 60)
     warning.update(status, 61)
     assert warning.text == ""
+
+
+@pytest.mark.parametrize(
+    ("gone", "survived", "survives_crash", "notes", "summary"),
+    [
+        ((2,), 0, True, [TWO_COMPUTERS, TWO_COMPUTERS], "Survives a crashed game, but not a lost computer."),
+        ((2,), 0, False, ["", TWO_UNPROTECTED], "Cannot survive another failure."),
+        ((1, 2), 0, False, ["", ""], "Cannot survive another failure."),
+        ((), 1, True, ["", ""], "Survives the loss of 1 computer at a time."),
+    ],
+)
+def test_two_computers_get_a_note_on_what_they_survive_but_no_warning(
+    gone, survived, survives_crash, notes, summary
+):
+    status = replace(status_of(table_of(3, 0), gone), failures_survived=survived, survives_crash=survives_crash)
+    warning = CrashWarning()
+    for now, note in zip((0, WARN_AFTER_S), notes, strict=True):
+        assert not warning.update(status, now)
+        assert warning.note == note
+    assert tolerance(status) == summary
