@@ -25,9 +25,9 @@ This many player windows fit on the screen next to the showcase's overview windo
 @click.command(short_help="Watch a game survive a host that quits, crashes or freezes.")
 @click.option(
     "--players",
-    type=click.IntRange(3, 8),
+    type=click.IntRange(2, 8),
     default=4,
-    help="Number of player processes. The game needs at least 3 to survive a crash of the host.",
+    help="Number of player processes. With 2, the game survives a quit and a crash, but a freeze pauses it.",
 )
 @click.option("--quits", type=click.IntRange(0, 50), help="Number of times the host quits normally.")
 @click.option("--kills", type=click.IntRange(0, 50), help="Number of times the host is killed.")

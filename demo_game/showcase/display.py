@@ -38,7 +38,8 @@ class Display(Protocol):
     def take_screenshot(self, name: str) -> None:
         """Take a screenshot if the showcase was started with --record.
 
-        `name` identifies the screen: `lobby`, `board`, `banner` (after a host migration) or `over` (game over).
+        `name` identifies the screen: `lobby`, `board`, `banner` (after a host migration), `paused` (while one
+        of two players is frozen) or `over` (game over).
         """
 
 

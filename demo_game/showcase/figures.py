@@ -66,6 +66,8 @@ class Figures:
     """
     complaints: list[str] = field(default_factory=list)
     """Descriptions of everything that went wrong. Empty if the run succeeded."""
+    pauses: list[str] = field(default_factory=list)
+    """For each freeze that paused a two-player game instead of causing a migration, the frozen host's name."""
 
     def json(self) -> str:
         """Return the results as a JSON string."""
@@ -82,6 +84,7 @@ class Figures:
         return json.dumps(
             {
                 **lists,
+                **({"pauses": [{"frozen": name} for name in self.pauses]} if self.pauses else {}),
                 "gap_ms": {"p50": crash_gap(0.5), "worst": crash_gap(1.0)},
                 "commands": verdict.commands if verdict else 0,
                 "lost": verdict.lost if verdict else None,

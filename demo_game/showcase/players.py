@@ -365,6 +365,10 @@ class Players:
         """
         return self.table.phase is Phase.PLAY or None
 
+    def survives_crash(self) -> bool | None:
+        """Return True if every player reports that the game would survive a crash, and None otherwise."""
+        return all(map(records.survives_crash, self.records.values())) or None
+
     def applied_index(self, name: str) -> int:
         """Return the index of the last log entry that a player's current process applied."""
         return self._processes[name].applied_index

@@ -1,7 +1,8 @@
 """Runs a game on this computer, takes its host down in three ways, and measures each host migration.
 
 Every player is a real process with its own storage file. The host is asked to quit, killed with SIGKILL, or
-suspended. To the other players, a suspended host looks as if its network cable had been pulled.
+suspended. To the other players, a suspended host looks as if its network cable had been pulled. With only two
+players, that pauses the game until the host is resumed, and the showcase demonstrates the pause instead.
 
 The showcase's own process does not take part in the game. It reads the journal that each player writes. Both the
 displayed game and all measurements come from those journals.
@@ -199,7 +200,10 @@ def _perform(
             players.wait_for(players.playing, _REJOIN_S_MAX, "the next game did not start in time", display.show)
             if not figures.failovers:
                 display.take_screenshot("board")
-        _replace_host(departure, show, players, display, figures)
+        if show.players == 2 and departure is Departure.FREEZE:
+            _pause_game(show, players, display, figures)
+        else:
+            _replace_host(departure, show, players, display, figures)
     if show.record is not None:
         until = time.monotonic() + _OVER_S_MAX
         players.wait_for(
@@ -226,6 +230,11 @@ def _replace_host(
     Take the host down, and wait until a new host accepts a request. Then bring the old host back as an ordinary
     player.
     """
+    if show.players == 2:
+        # A player that has just returned needs a moment to get its vote back and to start its watchdog.
+        players.wait_for(
+            players.survives_crash, _REJOIN_S_MAX, "the players' watchdogs did not start", display.show
+        )
     old, term = players.wait_for(players.host, _MIGRATION_S_MAX, "no player became the host", display.show)
     at, read = players.take_down(old, departure), {name: len(records) for name, records in players.records.items()}
     if at is None:
@@ -243,6 +252,8 @@ def _replace_host(
     target, _ = players.wait_for(players.host, _MIGRATION_S_MAX, timeout_message, display.show)
     figures.failovers.append(Failover(departure, old, target, survived_ms))
     display.announce(f"{old} {departure.verb}. {target} is now the host ({survived_ms:.0f} ms). {NO_REROLL}")
+    if show.players == 2 and departure is Departure.CRASH:
+        display.log(f"{target} plays on alone, because {old}'s watchdog process confirmed the crash.")
     if show.windows:
         players.pause(_BANNER_READY_S, display.show)
         display.take_screenshot("banner")
@@ -251,6 +262,33 @@ def _replace_host(
     caught_up = f"{old} did not reconnect in time"
     players.wait_for(lambda: players.applied_index(old) >= since or None, _REJOIN_S_MAX, caught_up, display.show)
     display.log(f"{old} reconnected and caught up.")
+
+
+def _pause_game(show: ShowcaseConfig, players: Players, display: Display, figures: Figures) -> None:
+    """Freeze the host of a two-player game, show that the other player waits, and resume the host."""
+    players.wait_for(players.survives_crash, _REJOIN_S_MAX, "the players did not both get a vote", display.show)
+    host, _ = players.wait_for(players.host, _MIGRATION_S_MAX, "no player became the host", display.show)
+    (other,) = players.records.keys() - {host}
+    records = players.records[other]
+
+    def wait_for_record(since: int, field: str, value: str, or_else: str) -> None:
+        def is_recorded() -> bool | None:
+            return any(each.get(field) == value for each in records[since:]) or None
+
+        players.wait_for(is_recorded, _REJOIN_S_MAX, or_else, display.show)
+
+    players.take_down(host, Departure.FREEZE)
+    display.log(_ACTIONS[Departure.FREEZE].format(host))
+    wait_for_record(len(records), "event", "QuorumLost", f"{other} did not pause while {host} was frozen")
+    figures.pauses.append(host)
+    display.announce(f"{host} froze. The game is paused until {host} returns.")
+    display.log(f"{other} cannot tell whether {host} is still playing, and must wait.")
+    display.log("With a third player or a witness, the game would have continued.")
+    players.pause(show.settle_s, display.show)
+    display.take_screenshot("paused")
+    players.bring_back(host, Departure.FREEZE, display.show)
+    wait_for_record(len(records), "kind", "answer", f"the game did not continue after {host} was resumed")
+    display.announce(f"Unfroze {host}. The game continues where it paused.")
 
 
 def _judge(players: Players, figures: Figures) -> None:

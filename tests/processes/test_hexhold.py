@@ -117,6 +117,19 @@ def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, ob
     assert observer.bound_ips() == {"127.0.0.1"}
 
 
+def test_the_showcase_with_two_players_survives_a_crash_and_pauses_for_a_freeze(observer):
+    command = [*GAME, "showcase", "--headless", "--players", "2", "--kills", "1", "--freezes", "1"]
+    done = subprocess.run(
+        [*command, "--timeout-factor", "6"], capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    figures = json.loads(done.stdout)
+    (kill,), (pause,) = figures["kills"], figures["pauses"]
+    assert figures["freezes"] == []
+    assert f"{kill['to']} plays on alone" in done.stderr
+    assert f"{pause['frozen']} froze. The game is paused" in done.stderr
+
+
 def test_a_killed_showcase_leaves_no_process_even_if_a_player_is_frozen(tmp_path, observer, terminals):
     def leftovers():
         found = psutil.process_iter(["environ"])

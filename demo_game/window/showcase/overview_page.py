@@ -40,6 +40,8 @@ class Overview:
     """
 
     failovers: tuple[Failover, ...] = ()
+    pauses: int = 0
+    """Number of freezes that paused a two-player game."""
     moves: int = 0
     lost: int | None = None
     """Number of acknowledged moves that were lost, or None if not yet known."""
@@ -84,7 +86,7 @@ def overview_page(shown: Overview, frame_context: FrameContext) -> Page:
     _event_log(page, Box(middle.right + _GAP, y, whole.right - middle.right - _GAP, left.height), shown)
     if not shown.is_over and not shown.complaints and shown.round:
         button = Box(foot.right - 250, foot.y, 250, foot.height)
-        page.button("plug", button, "Pull the plug now", "P", kind="danger")
+        page.button("plug", button, "Kill the host now", "P", kind="danger")
         foot = Box(foot.x, foot.y, foot.width - 250 - _GAP, foot.height)
     _foot(page, foot, shown)
     return page
@@ -93,6 +95,8 @@ def overview_page(shown: Overview, frame_context: FrameContext) -> Page:
 def _heading(page: Page, box: Box, shown: Overview) -> None:
     page.write("HEXHOLD", box.x + 2, box.y + 22, 34.0, room=220, bold=True)
     text = "Each player is a separate process. The host quits, crashes or freezes, and the game continues."
+    if len(shown.players) == 2:
+        text = "Each player is a separate process. Two players survive a quit or a crash. A freeze pauses them."
     page.write(text, box.x + 236, box.y + 14, 17.0, QUIET, room=box.width - 236 - 130)
     game = f"round {shown.round}" if shown.round else "not started yet"
     count = f"{len(shown.players)} players on this computer, {game}"
@@ -110,6 +114,9 @@ def _large_tiles(shown: Overview) -> tuple[Figure, ...]:
     for departure, (when, how) in _CAPTIONS.items():
         median = gap_at(shown.failovers, departure, 0.5)
         figures.append((_ms(median), f"to the next request {when}", how, TEXT if median is None else GREEN))
+    if len(shown.players) == 2:
+        value, colour = ("Paused", AMBER) if shown.pauses else ("–", TEXT)
+        figures[-1] = value, "until a frozen host returns", "a third player or a witness avoids this", colour
     return tuple(figures)
 
 
@@ -218,6 +225,8 @@ def _foot(page: Page, box: Box, shown: Overview) -> None:
     elif shown.is_over:
         count = len(shown.failovers)
         replaced = "1 host migration" if count == 1 else f"{count} host migrations"
+        if shown.pauses:
+            replaced += ", 1 pause" if shown.pauses == 1 else f", {shown.pauses} pauses"
         text = f"Done: {replaced}, no moves lost or duplicated, all in sync."
     if text:
         page.panel(box, ground)

@@ -87,6 +87,7 @@ class WindowDisplay:
         position = players.table.position
         return Overview(
             failovers=tuple(self._figures.failovers),
+            pauses=len(self._figures.pauses),
             moves=self._running.moves,
             lost=verdict.lost if verdict else None,
             doubled=verdict.doubled if verdict else None,
