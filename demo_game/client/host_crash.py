@@ -1,4 +1,4 @@
-"""Simulates a host crash for the "Pull the plug on the host" button, which `--dev` enables."""
+"""Simulates a host crash for the "Crash the host" button, which `--dev` enables."""
 
 from __future__ import annotations
 

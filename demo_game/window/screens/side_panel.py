@@ -123,5 +123,5 @@ class SidePanel:
         if not self._context.dev:
             return row.bottom + 10
         spot = Box(row.x, row.bottom + 6, row.width, 26)
-        page.button("plug", spot, "Pull the plug on the host", kind="danger", size=13.0)
+        page.button("plug", spot, "Crash the host", kind="danger", size=13.0)
         return spot.bottom + 10
