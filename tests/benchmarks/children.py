@@ -14,7 +14,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
@@ -37,10 +37,17 @@ class Child:
     """
 
     def __init__(
-        self, module: str, options: dict[str, Any], prefix: Sequence[str] = (), root: Path = ROOT
+        self,
+        module: str,
+        options: dict[str, Any],
+        prefix: Sequence[str] = (),
+        root: Path = ROOT,
+        *,
+        python: Sequence[str] = (sys.executable,),
+        environment: Mapping[str, str] | None = None,
     ) -> None:
         """Start `module` in the source tree `root`; `prefix` is a wrapper command such as `ip netns exec NAME`."""
-        command = [*prefix, sys.executable, "-m", module, json.dumps(options)]
+        command = [*prefix, *python, "-m", module, json.dumps(options)]
         self.name = str(options.get("name", module))
         self._errors: list[str] = []
         self._answers: queue.SimpleQueue[dict[str, Any] | None] = queue.SimpleQueue()
@@ -49,6 +56,7 @@ class Child:
         self._process = subprocess.Popen(
             command,
             cwd=root,
+            env=environment,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,

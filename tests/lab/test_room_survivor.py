@@ -1,0 +1,59 @@
+"""Two players of a room, each behind a NAT, survive each other's crash but not a broken connection."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.benchmarks.children import Child
+from tests.lab.support.homes import Router
+from tests.lab.support.relayed_cluster import RelayProcess
+from tests.processes.support.room_party import Party
+from tests.support.tiers import long
+
+
+@pytest.fixture
+def homes(open_homes):
+    return open_homes(Router.CONE, Router.CONE, Router.NONE)
+
+
+@pytest.fixture
+def party(homes, tmp_path):
+    """Ada and Ben in a match. They meet through a relay, and then punch a direct path."""
+    ada, ben, server = homes.members
+
+    def launch(program, options):
+        return Child(program, options, {"Ada": ada, "Ben": ben}[options["name"]].prefix)
+
+    with RelayProcess(server.prefix), Party(tmp_path, launch=launch, relay=server.address) as party:
+        party.start_match("Ada", "Ben")
+        party.wait_until_crash_is_survived()
+        assert party.status("Ada")["paths"]["Ben"] == party.status("Ben")["paths"]["Ada"] == "direct"
+        yield party
+
+
+@pytest.mark.parametrize("rounds", [2, *long(20)])
+def test_two_players_behind_nats_are_killed_in_turn(party, rounds):
+    party.kill_in_turn(rounds)
+
+
+def test_cutting_the_link_between_two_players_pauses_both(party, homes):
+    with party.playing():
+        homes.cut(homes.homes[0])
+        party.check_stays_paused("Ada", "Ben")
+        homes.mend(homes.homes[0])
+    party.check_resumes()
+
+
+@pytest.mark.long
+def test_a_player_can_continue_alone_after_a_crash_that_a_broken_link_hid(party, homes):
+    party.move()
+    homes.cut(homes.homes[0])
+    party.kill("Ada")
+    party.check_stays_paused("Ben")
+    party.running["Ben"].ask("continue_alone")
+    party.move()
+    homes.mend(homes.homes[0])
+    party.join("Ada")
+    party.wait_until_crash_is_survived()
+    party.kill_during_play("Ben")
+    party.check_history()
