@@ -1,7 +1,8 @@
 """Test the project on a Windows build of CPython under Wine.
 
-  python -m tests.wine                    the counter, the showcase, mixed clusters and the quick tests
+  python -m tests.wine                    the counter, a room, the showcase, mixed clusters and the quick tests
   python -m tests.wine --short            the storage tests and the showcase, as in CI
+  python -m tests.wine --room             two players in a room, killed in turn
   python -m tests.wine --run PROGRAM ...  python, failover or demo-game, with any arguments
 
 Requires Linux on x86-64, micromamba, and the Debian packages wine, wine64 and binutils-mingw-w64-x86-64. If a
@@ -21,7 +22,8 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from tests.wine import counter
+from tests.benchmarks.children import ChildFailed
+from tests.wine import counter, room
 from tests.wine.environment import ROOT, Windows, isolate_network, missing_tools, use_one_core
 
 PYTHON_VERSION = "3.14"
@@ -40,6 +42,7 @@ def _parse_arguments() -> argparse.Namespace:
     parser.add_argument("--cache", type=Path, default=ROOT / "build" / "wine", help="default: build/wine")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--short", action="store_true", help="run only the storage tests and the showcase")
+    mode.add_argument("--room", action="store_true", help="run only the room whose two players are killed in turn")
     mode.add_argument("--run", nargs=argparse.REMAINDER, help="run this program instead of the tests")
     options = parser.parse_args()
     if options.run == []:
@@ -52,6 +55,8 @@ def _steps(windows: Windows, options: argparse.Namespace) -> Steps:
     showcase = partial(windows.run, "demo-game", "showcase", "--headless", "--timeout-factor", "5")
     if options.run:
         return {options.run[0]: partial(windows.run, *options.run)}
+    if options.room:
+        return {"room": partial(room.run, windows)}
     if options.short:
         return {
             "storage tests": partial(pytest, "tests/unit/storage"),
@@ -59,6 +64,7 @@ def _steps(windows: Windows, options: argparse.Namespace) -> Steps:
         }
     return {
         "counter": partial(counter.run, windows, ("Windows", "Windows", "Windows")),
+        "room": partial(room.run, windows),
         "showcase": showcase,
         "mixed cluster, founded on Windows": partial(counter.run, windows, ("Windows", "Linux", "Linux")),
         "mixed cluster, founded on Linux": partial(counter.run, windows, ("Linux", "Windows", "Windows")),
@@ -76,7 +82,7 @@ def _run(steps: Steps) -> list[str]:
         started = time.monotonic()
         try:
             step()
-        except (subprocess.SubprocessError, counter.ScenarioFailed) as error:
+        except (subprocess.SubprocessError, counter.ScenarioFailed, ChildFailed, AssertionError) as error:
             print(f"--- {name} failed: {error}", flush=True)
             failed.append(name)
         else:
@@ -100,7 +106,7 @@ def main() -> int:
         windows.download()
         if not isolate_network():
             print("No privilege to create a network namespace; using this computer's network.", flush=True)
-        if options.short:
+        if options.short or options.room:
             use_one_core()
         with windows.running():
             failed = _run(_steps(windows, options))
