@@ -46,6 +46,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "rooms": rooms.rooms,
     "kill": changes.kills,
     "departures": departures.departures,
+    "survivor": departures.survivors,
     "hand-over": changes.hand_overs,
     "idle": cost.idle,
     "ten": cost.ten,

@@ -1,7 +1,7 @@
-"""Failover time for each way in which a host can leave, on three members with SQLite.
+"""Failover time for each way in which a host can leave, and for rooms of two and three, all with SQLite.
 
-Both survivors send one request after another. The time runs from just before the signal or the request to quit
-until the new host has answered a request that was sent after that moment.
+In `departures`, both survivors of three send one request after another. The time runs from just before the signal
+or the request to quit until the new host has answered a request that was sent after that moment.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import signal
 import time
 from collections import Counter
 from collections.abc import Callable
+from contextlib import ExitStack
 
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.changes import PLAY_S, replies_since, unwatch, watch
@@ -17,6 +18,7 @@ from tests.benchmarks.children import Child
 from tests.benchmarks.cluster import Cluster
 from tests.benchmarks.measures import summary
 from tests.benchmarks.report import Row, at_most
+from tests.processes.support.room_party import Party
 from tests.support.waiting import wait_for
 
 LARGE = "kill -9 of a 1 GB process"
@@ -84,3 +86,46 @@ def _measure(cluster: Cluster, way: str, number: int) -> tuple[float, str]:
     cluster.bring_back(host)
     cluster.wait_until_complete()
     return min(replies) - left, str(new["cause"])
+
+
+def survivors(bench: Bench) -> list[Row]:
+    """Kill the hosts of a room of two and a room of three alternately, so that both see the same noise."""
+    bench.say("survivor: kill -9 of the host in rooms of two and three")
+    gaps: dict[int, list[float]] = {2: [], 3: []}
+    with bench.storages("SQLite") as folder, ExitStack() as stack:
+        assert folder is not None
+        parties = {size: stack.enter_context(Party(folder / str(size), None, bind="127.0.0.1")) for size in gaps}
+        for size, party in parties.items():
+            party.start_match(*("Ada", "Ben", "Cyn")[:size])
+        for number in range(bench.sizes.kills):
+            for size, party in parties.items():
+                gaps[size].append(_measure_room(party, number))
+        for party in parties.values():
+            party.check_history()
+    rows, found = [], {size: summary(each, 1e3) for size, each in gaps.items()}
+    for size, each in found.items():
+        name = f"room of {size}: kill -9 to the next committed move"
+        samples = [round(gap_s * 1e3, 2) for gap_s in gaps[size]]
+        rows.append(Row(name=f"{name}, p50", value=each["p50"], unit="ms", samples=samples))
+        rows.append(Row(name=f"{name}, worst", value=each["worst"], unit="ms"))
+    ratio = found[2]["p50"] / found[3]["p50"]
+    return [*rows, Row(name="kill -9, room of 2 to room of 3", value=ratio, unit="x", goal=at_most(1.5))]
+
+
+def _measure_room(party: Party, number: int) -> float:
+    """Return the seconds from killing the host until a move that was sent afterward is confirmed.
+
+    The room is idle until then. Continuous moves would load the two cores more with three players than with two.
+    """
+    party.wait_until_crash_is_survived()
+    name = party.pick(is_host=True)
+    party.move()
+    time.sleep(PLAY_S + 0.037 * number % 0.1)
+    host = party.running.pop(name)
+    killed = host.signal(signal.SIGKILL)
+    moves = [(player, player.send("move")) for player in party.running.values()]
+    confirmed: float = min(player.wait(move)["at"] for player, move in moves)
+    host.wait_for_end()
+    party.join(name)
+    party.wait_until_crash_is_survived()
+    return confirmed - killed
