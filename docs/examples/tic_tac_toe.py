@@ -10,7 +10,7 @@ LINES = [(0, 1, 2), (3, 4, 5), (6, 7, 8), (0, 3, 6), (1, 4, 7), (2, 5, 8), (0, 4
 
 class TicTacToe(Game[list[str]]):
     id = "org.example.tic-tac-toe"
-    max_players, max_spectators = 2, 4  # a third computer lets the match continue if the host crashes
+    max_players, max_spectators = 2, 4  # with a spectator, the match also survives a lost connection
 
     def setup(self, ctx: GameContext) -> list[str]:
         return list("123456789")

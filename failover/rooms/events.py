@@ -71,7 +71,8 @@ class HostMigrated:
 class Paused:
     """Too few players are connected for the game to continue safely. Moves and timers wait for `Resumed`.
 
-    The player can wait, or call `Room.continue_alone`.
+    With two players, this follows a power cut, a freeze or a lost connection, but normally not a crash of the game
+    (see `Room.survives_crash`). The player can wait, or call `Room.continue_alone`.
     """
 
     missing: tuple[str, ...]

@@ -91,7 +91,8 @@ def resume_room(
 ) -> Room[View]:
     """Return to a room from `saved_rooms`, in the same seat.
 
-    If too few of the other players are back, the room opens in the phase "connecting" and emits `Paused`.
+    If too few of the other players are back, the room opens in the phase "connecting" and emits `Paused`. If
+    the players quit or crashed one after another, it waits for the one who played last.
 
     A saved room remembers its relay. `relay` is used only if the room has none, or if that one does not respond.
 

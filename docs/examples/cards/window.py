@@ -70,6 +70,7 @@ class Window:
         room, view = self.room, self.room.view
         self.screen.fill("darkgreen")
         self.write(f"Room code: {room.code}", 20, 20)
+        self.write(self.protection(), 20, 50, "gray")
         for player in room.players:
             details = [f"{view.hand_sizes[player.seat]} cards"] if view else []
             details += ["ready"] if player.is_ready else []
@@ -86,6 +87,13 @@ class Window:
         self.write(self.prompt(), 20, 480, "gold")
         self.write(self.message, 20, 515)
         pygame.display.flip()
+
+    def protection(self) -> str:
+        if self.room.failures_survived:
+            return "Play continues if a game crashes, or if a computer or its connection is lost."
+        if self.room.survives_crash:
+            return "Play continues if a game crashes, but pauses if a computer or its connection is lost."
+        return ""
 
     def prompt(self) -> str:
         room = self.room
