@@ -12,13 +12,18 @@ from tests.support.tiers import long
 
 
 @pytest.fixture
-def homes(open_homes):
-    return open_homes(Router.CONE, Router.CONE, Router.NONE)
+def router():
+    return Router.CONE
+
+
+@pytest.fixture
+def homes(open_homes, router):
+    return open_homes(router, router, Router.NONE)
 
 
 @pytest.fixture
 def party(homes, tmp_path):
-    """Ada and Ben in a match. They meet through a relay, and then punch a direct path."""
+    """Ada and Ben in a match. They meet through a relay, and then punch a direct path if their NATs allow it."""
     ada, ben, server = homes.members
 
     def launch(program, options):
@@ -27,13 +32,24 @@ def party(homes, tmp_path):
     with RelayProcess(server.prefix), Party(tmp_path, launch=launch, relay=server.address) as party:
         party.start_match("Ada", "Ben")
         party.wait_until_crash_is_survived()
-        assert party.status("Ada")["paths"]["Ben"] == party.status("Ben")["paths"]["Ada"] == "direct"
         yield party
 
 
 @pytest.mark.parametrize("rounds", [2, *long(20)])
 def test_two_players_behind_nats_are_killed_in_turn(party, rounds):
-    party.kill_in_turn(rounds)
+    party.kill_in_turn(rounds, "direct")
+
+
+@pytest.mark.long
+def test_a_player_can_be_killed_while_hole_punching_is_in_progress(party):
+    """A returning player connects through the relay first, so these kills race the change of path."""
+    party.kill_in_turn(20)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("router", [Router.RANDOM])
+def test_two_players_on_a_relayed_path_are_killed_in_turn(party):
+    party.kill_in_turn(20, "relayed")
 
 
 def test_cutting_the_link_between_two_players_pauses_both(party, homes):

@@ -126,13 +126,16 @@ class Party(ExitStack):
             self.kill(name)
         self.move()
 
-    def kill_in_turn(self, rounds: int) -> None:
+    def kill_in_turn(self, rounds: int, path: str = "") -> None:
         """Kill the host, the other player and the host again, and so on. Each returns before the next kill.
 
-        Six rounds kill each of two players in both roles.
+        Six rounds kill each of two players in both roles. If `path` is given, each kill waits for a path of that
+        kind between the players.
         """
         for number in range(rounds):
             self.wait_until_crash_is_survived()
+            for name in self.running if path else ():
+                self.wait_until(name, lambda status: set(status["paths"].values()) == {path})
             victim = self.pick(is_host=number % 3 != 1)
             self.kill_during_play(victim)
             self.join(victim)
