@@ -2,33 +2,47 @@
 
 from __future__ import annotations
 
+import subprocess
 import tempfile
 from pathlib import Path
 from typing import Any
 
 from tests.benchmarks.children import Child, ChildFailed
 from tests.processes.support.room_party import Party
+from tests.support.waiting import DEADLINE_S
 from tests.wine.environment import Windows, windows_path
 
 ROUNDS = 6
 
 
 class _WindowsParty(Party):
+    def __init__(self, windows: Windows, folder: Path) -> None:
+        super().__init__(folder, launch=self._launch_on_windows, bind="127.0.0.1")
+        self._python, self._environment = windows.command("python"), windows.environment
+        self._pids: dict[str, int] = {}
+
+    def _launch_on_windows(self, program: str, options: dict[str, Any]) -> Child:
+        options = options | {"folder": windows_path(Path(options["folder"]))}
+        player = Child(program, options, python=self._python, environment=self._environment)
+        self._pids[options["name"]] = player.ask("pid")["pid"]  # later, a pending move may block the player
+        return player
+
     def kill(self, name: str) -> None:
-        """End a player with TerminateProcess. A SIGKILL from Linux would leave its port open in Wine's server."""
+        """End a player with TerminateProcess, from another Windows process.
+
+        A SIGKILL from Linux would leave the port open in Wine's server, and a process that terminates itself can
+        hang under Wine.
+        """
         player = self.running.pop(name)
-        player.send("terminate")
+        command = ["wine", "taskkill", "/f", "/pid", str(self._pids[name])]
+        subprocess.run(command, env=self._environment, capture_output=True, timeout=DEADLINE_S, check=True)
         player.wait_for_end()
 
 
 def run(windows: Windows) -> None:
-    def launch(program: str, options: dict[str, Any]) -> Child:
-        options = options | {"folder": windows_path(Path(options["folder"]))}
-        return Child(program, options, python=windows.command("python"), environment=windows.environment)
-
     with (
         tempfile.TemporaryDirectory(prefix="failover-wine-") as folder,
-        _WindowsParty(Path(folder), launch=launch, bind="127.0.0.1") as party,
+        _WindowsParty(windows, Path(folder)) as party,
     ):
         try:
             party.start_match("Ada", "Ben")

@@ -10,7 +10,6 @@ import itertools
 import json
 import logging
 import os
-import signal
 import sys
 import threading
 import time
@@ -119,9 +118,9 @@ class Player:
         self._room.continue_alone().result()
         return {}
 
-    def do_terminate(self) -> None:
-        """End this process with TerminateProcess on Windows."""
-        os.kill(os.getpid(), signal.SIGTERM)
+    def do_pid(self) -> dict[str, Any]:
+        """Return the process ID, which under Wine differs from the one that Linux sees."""
+        return {"pid": os.getpid()}
 
 
 def main(name: str, label: str, folder: str, code: str, timing: dict[str, float], **options: Any) -> None:
