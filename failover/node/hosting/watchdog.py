@@ -117,11 +117,22 @@ class Watchdog:
             time.sleep(delay_s)
             for datagram, destination in self._datagrams:
                 try:
-                    self._socket.sendto(datagram, destination)
+                    self._send(datagram, destination)
                 except OSError:
                     # Ignore the error. It is enough that one peer receives the crash report, because the peers
                     # forward the report to each other.
                     continue
+
+    def _send(self, datagram: bytes, destination: tuple[str, int]) -> None:
+        try:
+            self._socket.sendto(datagram, destination)
+        except BlockingIOError:
+            # Under Wine, the shared socket sometimes stays unwritable after the member was killed. A notice may
+            # come from any address, so a new socket works too, unless the peer is behind a NAT.
+            with socket.socket(self._socket.family, socket.SOCK_DGRAM) as spare:
+                if spare.family == socket.AF_INET6:
+                    spare.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+                spare.sendto(datagram, destination)
 
     def _read_datagrams(self) -> None:
         try:
