@@ -5,6 +5,7 @@ import socket
 import subprocess
 import sys
 from contextlib import asynccontextmanager
+from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -158,3 +159,13 @@ def test_a_dual_stack_socket_sends_the_notice_despite_errors_and_without_os_pidf
         notice, source = receiver.recvfrom(100)
     assert notice == b"\xab\xcd", "an incomplete line is ignored"
     assert source[1] == sender.address.port
+
+
+def test_the_notice_leaves_from_a_new_socket_if_the_shared_one_blocks():
+    helper = watchdog.Watchdog.__new__(watchdog.Watchdog)
+    helper._socket = Mock(family=socket.AF_INET, **{"sendto.side_effect": BlockingIOError})
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as receiver:
+        receiver.bind(("127.0.0.1", 0))
+        receiver.settimeout(DEADLINE_S)
+        helper._send(b"notice", receiver.getsockname())
+        assert receiver.recv(100) == b"notice"
