@@ -249,12 +249,14 @@ class Peers:
         path = self.path_to(member)
         return isinstance(path, Address) or (path is not None and path.relay == RELAY_SERVER)
 
-    def prepare_exit_notices(self, members: Iterable[MemberId], secret: bytes) -> list[tuple[bytes, Address]]:
-        """Return the datagrams that would report this process's exit to `members`, with their destinations."""
+    def prepare_exit_notices(
+        self, members: Iterable[MemberId], secret: bytes
+    ) -> list[tuple[list[bytes], Address]]:
+        """Return how to report this process's exit to `members`: the datagrams to send in turn, and where."""
         notice, prepared = EXIT_NOTICE_HEADER + secret, []
         for member in filter(self.receives_exit_notice, members):
             if (address := self.address_of(member)) is not None:
-                prepared.append((notice, address))
+                prepared.append(([notice], address))
             elif self.relay_server and (relayed := self.relay_server.prepare_last(notice, short_id(member))):
                 prepared.append(relayed)
         return prepared
@@ -554,6 +556,11 @@ class Peers:
         """
         peer = self._members.get(member)
         return peer.last_received_at if peer and not peer.is_foreign else None
+
+    def incarnation_of(self, member: MemberId) -> int:
+        """Return the number of the member's latest process that has completed a handshake, or 0 if none has."""
+        peer = self._members.get(member)
+        return peer.replay_filter.incarnation if peer else 0
 
     def peer_name(self, member: MemberId) -> str:
         """Return the name that a member or joiner reports, or "" if unknown. Use it only for display."""

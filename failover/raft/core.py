@@ -250,9 +250,9 @@ class Core:
         self._check_lease(now)
         survivor = self._state.survivor
         is_known = survivor is not None and survivor.on_exit_notice(secret)
-        if is_known and self._leader_role is not None:
-            self._leader_role.on_member_exited()
-        elif is_known and self._state.membership_alone() is not None:
+        if is_known and self._leader_role is not None and not self._leader_role.on_member_exited():
+            self._step_down(now)
+        if is_known and self._leader_role is None and self._state.membership_alone() is not None:
             self._candidate_role.restart(now)
         is_leader = self._follower_role.is_exit_notice(secret)
         if is_leader:
@@ -422,11 +422,11 @@ class Core:
         """Let every other voter campaign before this member, until the given time."""
         self._state.policy.deprioritize(until)
 
-    def set_exit_commitment(self, digest: bytes) -> None:
+    def set_exit_commitment(self, digest: bytes | None) -> None:
         """Set the SHA-256 hash that peers use to verify a report of this process's death.
 
         A helper process, the watchdog, sends that report. The report contains a secret, and `digest` is the hash
-        of that secret.
+        of that secret. None means that the watchdog has ended.
         """
         self._state.exit_commitment = digest
         self._send_commitments()

@@ -390,16 +390,18 @@ class LeaderRole:
         joint = current.enter_joint(voters, learners, new_witnesses)
         return self._append(command, joint) if self.lease.usable_until(joint) > now else None
 
-    def on_member_exited(self) -> None:
+    def on_member_exited(self) -> bool:
         """Continue as the only voter if the other of two has crashed, and otherwise review the voters now.
 
-        A leader that has stopped for a leadership transfer cannot host again in its term. It steps down when the
-        transfer expires, and then continues alone as a candidate.
+        Returns False if this leader must step down and continue as a candidate instead, because it has stopped for
+        a leadership transfer and cannot host again in its term.
         """
         self.policy.review_at = -math.inf
-        alone = self._state.membership_alone()
-        if alone is not None and not (self.transfer is not None and self.transfer.stopped):
+        if (alone := self._state.membership_alone()) is not None:
+            if self.transfer is not None and self.transfer.stopped:
+                return False
             self.replication.commit_min = self._append(b"", alone).index
+        return True
 
     def _leave_joint(self) -> None:
         """Complete a membership change, once the promises of the new voters alone cover the reserved lease."""

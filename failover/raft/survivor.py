@@ -83,7 +83,7 @@ class Survivor:
         """Store the hash of a peer's secret, unless the message comes from an earlier process."""
         peer = self.on_contact(sender, message.incarnation)
         if message.incarnation == peer.incarnation:
-            peer.digest = message.digest or peer.digest or b""
+            peer.digest = message.digest
             peer.is_partner |= message.partner_incarnation == self.incarnation
 
     def on_exit_notice(self, secret: bytes) -> bool:

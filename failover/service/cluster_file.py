@@ -60,10 +60,6 @@ class ClusterFile:
                 f"a size of 1 would let each of the {len(addresses)} members form a cluster of its own; "
                 "leave the size out"
             )
-        if self.settings.survivor_continues:
-            raise failover.BadSettings(
-                "survivor_continues is for games; a service always needs a majority, so remove the setting"
-            )
         try:
             check_token(self.token)
         except failover.UsageError as error:
@@ -140,6 +136,10 @@ def _settings(table: Mapping[str, Any], environment: Mapping[str, str]) -> failo
 
     The file's `[settings]` table overrides the service defaults, and environment variables override both.
     """
+    if table.get("survivor_continues"):
+        raise failover.BadSettings(
+            "survivor_continues is for games; a service always needs a majority, so remove it"
+        )
     values = tomllib.loads(service_settings().to_toml())
     for name, value in table.items():
         is_table = isinstance(values.get(name), dict)

@@ -64,7 +64,7 @@ def test_a_killed_watchdog_is_replaced(open_cluster):
     host = cluster.wait_until_watched()
     first, commitment = watchdog_of(host), host.ask("status")["commitment"]
     first.kill()
-    wait_for(lambda: host.ask("status")["commitment"] != commitment, "a new watchdog")
+    wait_for(lambda: host.ask("status")["commitment"] not in (None, commitment), "a new watchdog")
     assert not first.is_running(), "it was left as a zombie"
     cluster.wait_until_watched()
     assert cause_of_failover(cluster, host, host.kill) == "crashed"

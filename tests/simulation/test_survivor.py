@@ -9,6 +9,7 @@ import pytest
 
 from failover.settings import Settings
 from failover.testing.simulation.cluster import SimulatedCluster
+from failover.testing.simulation.computer import core_of
 from failover.testing.simulation.simulated_network import Link
 from tests.simulation.support.scenarios import ask, cut_off, host_of, log_of, play, quiet
 
@@ -205,3 +206,66 @@ def test_a_witness_keeps_its_vote_when_one_of_two_players_crashes():
         move(world, guest)
         world.run(10.0)
         assert witness.member in voters(guest)
+
+
+@pytest.mark.parametrize("count", [4, 5])
+def test_a_witness_does_not_keep_five_voters_from_shrinking(count):
+    with SimulatedCluster(10, SURVIVING) as world:
+        last, *others = play(world, count)
+        world.join_computers([world.add_computer(is_witness=True)])
+        world.run(2.0)
+        for each in others:
+            each.crash()
+            world.run(1.0)
+            move(world, last)
+
+
+def test_a_player_who_was_left_behind_and_returns_without_the_setting_no_longer_counts_as_exited():
+    with SimulatedCluster(1, SURVIVING) as world:
+        host, crashed, silent = play(world, 3)
+        crashed.crash()
+        world.run(1.0)
+        silent.crash(silently=True)
+        world.run(5.0)
+        ask(host, lambda member: member.continue_alone())
+        world.run(2.0)
+        crashed.program = quiet()
+        for _ in range(20):  # the member stops once in order to rejoin
+            crashed.restart()
+            world.run(0.5)
+        assert voters(host) == {host.member, crashed.member}
+        cut_off(world, host, [crashed])
+        world.run(5.0)
+        assert world.observer.host() is None
+
+
+@pytest.mark.parametrize("after_s", [0.0, 0.002, 0.004, 0.008])
+def test_the_host_resumes_at_once_if_its_successor_crashes_during_the_handover(after_s):
+    with SimulatedCluster(11, SURVIVING) as world:
+        players = play(world, 2)
+        world.network.link = Link(delay_s=(0.005, 0.005))
+        host, guest = host_and_guest(world, players)
+        ask(host, lambda member: member.hand_over(guest.member))
+        world.run(after_s)
+        guest.crash()
+        move(world, host)
+
+
+def test_both_players_learn_when_a_watchdog_has_ended():
+    with SimulatedCluster(12, SURVIVING) as world:
+        players = play(world, 2)
+        wait_until_safe(world, players)
+        core_of(players[0].process.node).set_exit_commitment(None)
+        world.run(0.5)
+        assert not any(each.process.member.survives_crash for each in players)
+
+
+def test_the_survivor_logs_its_decision_once(caplog):
+    caplog.set_level("INFO", "failover.raft")
+    with SimulatedCluster(13, SURVIVING) as world:
+        host, guest = play(world, 2)
+        host.crash()
+        move(world, guest)
+        host.restart()
+        wait_until_safe(world, [host, guest])
+    assert caplog.text.count("this member is now the only voter") == 1

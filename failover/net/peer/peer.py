@@ -573,6 +573,8 @@ class Peer:
             self._reset_transfers()
             self.context.unreliable.forget(self.member)
             self.context.observed.pop(self.member, None)
+            if role is PeerRole.MEMBER and self.channels.confirmed:
+                self.context.restarted.append(self.member)  # it may have restarted while it was not a member
             self._reset_deadline()
 
     def close(self) -> None:

@@ -151,7 +151,7 @@ class RelayClient:
         if not self.send(Operation.FORWARD, mailbox, datagram, now):
             self._counters["server: not registered"] += 1
 
-    def prepare_last(self, datagram: bytes, mailbox: bytes) -> tuple[bytes, Address] | None:
+    def prepare_last(self, datagram: bytes, mailbox: bytes) -> tuple[list[bytes], Address] | None:
         """Return what to send, and where, to forward a datagram after this process has ended."""
         return None if self._session is None else (self._session.seal_last(mailbox, datagram), self._server)
 

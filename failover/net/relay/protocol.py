@@ -52,6 +52,7 @@ SEALED_SIZE_MAX = SEALED_SIZE_MIN + DATAGRAM_SIZE_MAX
 NO_TARGET = bytes(TARGET_SIZE)
 _NONCE_START = bytes(4)
 _LAST_COUNTERS = 2**63
+LAST_COPIES = 4
 
 
 class Refusal(IntEnum):
@@ -148,7 +149,7 @@ class Session:
         self._head = SEALED_HEAD + index
         self._counter = 0
         self._replay = ReplayWindow()
-        self._last: dict[tuple[bytes, bytes], bytes] = {}
+        self._last: dict[tuple[bytes, bytes], list[bytes]] = {}
         """The results of `seal_last`, by target and payload."""
 
     def seal(self, operation: int, target: bytes, payload: bytes) -> bytes:
@@ -158,14 +159,17 @@ class Session:
         header = self._head + counter
         return header + self._seal(_NONCE_START + counter, b"%c%b%b" % (operation, target, payload), header)
 
-    def seal_last(self, target: bytes, payload: bytes) -> bytes:
+    def seal_last(self, target: bytes, payload: bytes) -> list[bytes]:
         """Encrypt a FORWARD that stays valid however many datagrams follow, and ends the session when it is sent.
 
-        Its counter is far beyond the ordinary ones, which the relay then rejects as too old.
+        The result has `LAST_COPIES` copies, because the relay would drop a retransmission as a replay. Their
+        counters are far beyond the ordinary ones, which the relay then rejects as too old.
         """
         if (target, payload) not in self._last:
-            ordinary, self._counter = self._counter, _LAST_COUNTERS + len(self._last)
-            self._last[target, payload] = self.seal(Operation.FORWARD, target, payload)
+            ordinary, self._counter = self._counter, _LAST_COUNTERS + LAST_COPIES * len(self._last)
+            self._last[target, payload] = [
+                self.seal(Operation.FORWARD, target, payload) for _ in range(LAST_COPIES)
+            ]
             self._counter = ordinary
         return self._last[target, payload]
 

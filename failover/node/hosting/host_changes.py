@@ -38,7 +38,7 @@ class HostChanges:
 
     def __init__(self, context: NodeContext, info: Callable[[MemberId], MemberInfo]) -> None:
         self._clock, self._emit, self._info = context.loop.clock, context.events.put, info
-        self._heartbeat_s = context.settings.timing.heartbeat_s
+        self._me, self._heartbeat_s = context.me, context.settings.timing.heartbeat_s
         self._view = context.loop.engine.view
         self.term = Term(0)
         """The Raft term of the last host that was reported to the application."""
@@ -68,6 +68,8 @@ class HostChanges:
             self._election = self._election or (self._clock(), *previous_contact)
         elif view.leader is not None and view.term == self.term:
             self._election = None
+        if view.exited and self._has_outlived_partner(before.membership, view.membership):
+            log.info("the other voter has crashed; this member is now the only voter, and is needed to resume")
         if view.quorum_loss is not None and not self._is_quorum_lost:
             self._is_quorum_lost = True
             self._emit(self._describe_loss(view.membership, view.quorum_loss.missing))
@@ -75,6 +77,11 @@ class HostChanges:
             # Report that the quorum is back. Waiting for `HostChanged` is not enough: if only this member was
             # disconnected, the host has not changed, so that event is never emitted.
             self._regain_quorum()
+
+    def _has_outlived_partner(self, before: Membership | None, after: Membership | None) -> bool:
+        """Return whether this member has gone from one of two voters to the only one, without joint consensus."""
+        was_pair = before is not None and not before.is_joint and len(before.voters) == 2
+        return was_pair and after is not None and after.all_voters == {self._me}
 
     def _describe_loss(self, membership: Membership | None, unresponsive: frozenset[MemberId]) -> QuorumLost:
         """Build the event from a single set of voters, so that its counts and names agree.

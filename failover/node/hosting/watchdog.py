@@ -13,9 +13,10 @@ starts the script and exchanges lines of ASCII with it:
 
     stdin, first line   PID SOCKET                the member's pid and the member's socket
     stdout, once        ready                     written once the process handle is open
-    stdin, afterwards   IP,PORT,DATAGRAM ...      what to send after the exit; each line replaces the previous one
+    stdin, afterwards   IP,PORT,DATAGRAMS ...     what to send after the exit; each line replaces the previous one
 
-DATAGRAM is in hex. SOCKET is either a file descriptor, or the result of `socket.share` in hex.
+DATAGRAMS are in hex, separated by commas, and are used in turn for the transmissions to that address.
+SOCKET is either a file descriptor, or the result of `socket.share` in hex.
 """
 
 from __future__ import annotations
@@ -34,6 +35,12 @@ READY = b"ready\n"
 SEND_DELAYS_S = (0.0, 0.02, 0.04, 0.09)
 """The pause before each transmission of the exit notice, in seconds. The notice, which reports that the member's
 process has ended, is sent 0, 20, 60 and 150 ms after the exit.
+"""
+LATE_DELAYS_S = (0.25, 0.6, 1.0)
+"""The pauses before further transmissions, which outlast a brief outage that would otherwise pause a game of two.
+
+They use a new socket, so that a restarted member can bind its port, and therefore do not pass a peer's NAT. Under
+Wine, they also cover for a shared socket that sometimes stays unwritable after the member was killed.
 """
 EXIT_GRACE_S = 0.25
 """How long to wait for the member's process to end after it has closed its pipe, in seconds. An exiting process
@@ -105,7 +112,8 @@ class Watchdog:
             self._socket = socket.fromshare(bytes.fromhex(shared))
         else:
             self._socket = socket.socket(fileno=int(shared))
-        self._datagrams: list[tuple[bytes, tuple[str, int]]] = []
+        self._family = self._socket.family
+        self._datagrams: list[tuple[list[bytes], tuple[str, int]]] = []
 
     def run(self) -> None:
         """Wait for the member to exit, and then send the datagrams that it has prepared."""
@@ -113,26 +121,21 @@ class Watchdog:
         _thread.start_new_thread(self._read_datagrams, ())
         if not self._member.wait():
             return
-        for delay_s in SEND_DELAYS_S:
-            time.sleep(delay_s)
-            for datagram, destination in self._datagrams:
-                try:
-                    self._send(datagram, destination)
-                except OSError:
-                    # Ignore the error. It is enough that one peer receives the crash report, because the peers
-                    # forward the report to each other.
-                    continue
+        with self._socket:
+            self._send(self._socket, SEND_DELAYS_S)
+        with socket.socket(self._family, socket.SOCK_DGRAM) as spare:
+            if self._family == socket.AF_INET6:
+                spare.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+            self._send(spare, LATE_DELAYS_S)
 
-    def _send(self, datagram: bytes, destination: tuple[str, int]) -> None:
-        try:
-            self._socket.sendto(datagram, destination)
-        except BlockingIOError:
-            # Under Wine, the shared socket sometimes stays unwritable after the member was killed. A notice may
-            # come from any address, so a new socket works too, unless the peer is behind a NAT.
-            with socket.socket(self._socket.family, socket.SOCK_DGRAM) as spare:
-                if spare.family == socket.AF_INET6:
-                    spare.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-                spare.sendto(datagram, destination)
+    def _send(self, sender: socket.socket, delays_s: tuple[float, ...]) -> None:
+        for number, delay_s in enumerate(delays_s):
+            time.sleep(delay_s)
+            for datagrams, destination in self._datagrams:
+                try:
+                    sender.sendto(datagrams[number % len(datagrams)], destination)
+                except OSError:
+                    continue  # another peer or a later transmission may still succeed
 
     def _read_datagrams(self) -> None:
         try:
@@ -146,11 +149,11 @@ class Watchdog:
                 # release it.
                 os._exit(0)
 
-    def _parse(self, word: str) -> tuple[bytes, tuple[str, int]]:
-        ip, port, datagram = word.split(",")
-        if self._socket.family == socket.AF_INET6 and ":" not in ip:
+    def _parse(self, word: str) -> tuple[list[bytes], tuple[str, int]]:
+        ip, port, *datagrams = word.split(",")
+        if self._family == socket.AF_INET6 and ":" not in ip:
             ip = f"::ffff:{ip}"
-        return bytes.fromhex(datagram), (ip, int(port))
+        return [bytes.fromhex(each) for each in datagrams], (ip, int(port))
 
 
 def main() -> None:

@@ -119,6 +119,7 @@ async def _run_once(command: list[str], context: NodeContext, transport: UdpTran
                 if (current := _datagrams(context, secret)) != sent:
                     await process.stdin.send_all(sent := current)
                 await trio.sleep(POLL_INTERVAL_S)
+        context.loop.command(lambda core, _: core.set_exit_commitment(None))
 
 
 @asynccontextmanager
@@ -189,4 +190,5 @@ def _datagrams(context: NodeContext, secret: bytes) -> bytes:
     membership = context.loop.engine.view.membership
     members = [*sorted(membership.all_voters), *sorted(membership.learners)] if membership else []
     prepared = context.loop.with_peers(lambda peers, _: peers.prepare_exit_notices(members, secret))
-    return " ".join(f"{to.ip},{to.port},{datagram.hex()}" for datagram, to in prepared).encode() + b"\n"
+    words = (",".join([to.ip, str(to.port), *map(bytes.hex, datagrams)]) for datagrams, to in prepared)
+    return " ".join(words).encode() + b"\n"

@@ -111,7 +111,7 @@ class LinkMonitor:
 
     def _would_continue_alone(self, present: Collection[MemberId]) -> bool:
         """Return whether this member is one of two voters, and each would continue after the other's crash."""
-        if not self._context.settings.survivor_continues or not self._context.exit_notice.is_on:
+        if not self._context.settings.survivor_continues:
             return False
         partner = self._engine.with_core(Core.status).partner
         if partner is None or partner not in present:

@@ -363,7 +363,7 @@ class Engine:
         for member, arrived in _drain(peers.snapshots_done):
             core.on_snapshot_sent(member, now, arrived=arrived)
         for member in _drain(peers.restarted):
-            core.on_member_restarted(member, peers.copy_detector.of(member).incarnation)
+            core.on_member_restarted(member, peers.incarnation_of(member))
             self.defer("message: inbox full", self.listener.on_member_restarted, member)
         # Handle reports of a crash last. A report is verified against a hash, which may have just arrived in a
         # Raft message, and is outdated if the member has just reconnected from a new process.

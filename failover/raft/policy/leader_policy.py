@@ -204,7 +204,8 @@ class LeaderPolicy:
             if member in survivor.exited or max(progress.heard_at, self.elected_at) <= now - SILENT_VOTER_S
         }
         staying = membership.voters.difference(gone, closing, {self._me})
-        return gone if all(map(survivor.has_watchdog, staying)) else gone & membership.learners
+        may_shrink = len(staying) > 1 or all(map(survivor.has_watchdog, staying))
+        return gone if may_shrink else gone & membership.learners
 
     def _better_voters(
         self, membership: Membership, health: Mapping[MemberId, MemberHealth], now: float

@@ -272,7 +272,9 @@ class MemberProcess(Process):
             self.sends_exit_notice = True
             world, peers = self.world, self.node.engine._peers
             world.exit_notices.append(EXIT_NOTICE_HEADER + self._exit_secret)
-            for notice, address in peers.prepare_exit_notices(self.node.directory.members, self._exit_secret):
+            for (notice, *_), address in peers.prepare_exit_notices(
+                self.node.directory.members, self._exit_secret
+            ):
                 for delay_s in EXIT_NOTICE_DELAYS_S:
                     world.time.after(delay_s, partial(world.network.carry, notice, self.socket, address))
 

@@ -15,7 +15,7 @@ from failover.events import Event, MemberLeft, StateDiverged, StopHost
 from failover.ids import Epoch, LogIndex, MemberId, Term
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 from failover.raft.status import Role
-from failover.state.log_records import KeyedCommand, SystemCommand
+from failover.state.log_records import KeyedCommand, NewGeneration, SystemCommand
 from failover.testing.checkers import (
     DurableOnQuorum,
     MonotonicIndexes,
@@ -292,7 +292,11 @@ class Observer:
         if entry.membership is not None and entry.index > len(self.one_history.committed):
             self.world.happened["membership changed"] += 1
             before = self.one_history.membership
-            if before is not None and self.alone.commits(before, entry.membership):
+            if (
+                before is not None
+                and not isinstance(record, NewGeneration)
+                and self.alone.commits(before, entry.membership)
+            ):
                 self.world.happened["continued alone"] += 1
         self.one_history.applies(node.context.me, (entry,))
         if entry.index % self._digest_every == 0 and not is_witness:

@@ -130,8 +130,14 @@ async def test_the_relay_forwards_an_exit_notice_that_was_prepared_long_before(w
     assert peers.prepare_exit_notices([survivor.member.id], secret) == prepared, "a nonce has only one use"
     await crash(world, gone)
     world.air.cut.discard(gone.address)
-    for datagram, address in prepared:
+    ((datagrams, address),) = prepared
+    world.air.cut.add(survivor.address)
+    for datagram in datagrams:  # only the last copy reaches the survivor
+        await trio.sleep(0.01)
+        if datagram is datagrams[-1]:
+            world.air.cut.discard(survivor.address)
         world.air.carry(datagram, gone.address, address)
+    assert len(datagrams) > 1
     with trio.fail_after(0.1):
         assert await survivor.member.request(b"alone") == b"1"
 

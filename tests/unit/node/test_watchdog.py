@@ -5,7 +5,6 @@ import socket
 import subprocess
 import sys
 from contextlib import asynccontextmanager
-from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -149,23 +148,14 @@ def test_a_dual_stack_socket_sends_the_notice_despite_errors_and_without_os_pidf
             receiver.bind(("127.0.0.1", 0))
             receiver.settimeout(DEADLINE_S)
             port = receiver.getsockname()[1]
-            lines = f"{member.pid} {sender.fileno()}\n127.0.0.1,0,ff 127.0.0.1,{port},abcd\n127.0.0.1,{port},ab"
+            lines = f"{member.pid} {sender.fileno()}\n127.0.0.1,0,ff 127.0.0.1,{port},abcd,ef\n127.0.0.1,{port},ab"
             member.stdin.write(lines.encode())
             member.stdin.flush()
             assert member.stdout.readline() == watchdog.READY
         finally:
             member.kill()
             sender.close()
-        notice, source = receiver.recvfrom(100)
-    assert notice == b"\xab\xcd", "an incomplete line is ignored"
-    assert source[1] == sender.address.port
-
-
-def test_the_notice_leaves_from_a_new_socket_if_the_shared_one_blocks():
-    helper = watchdog.Watchdog.__new__(watchdog.Watchdog)
-    helper._socket = Mock(family=socket.AF_INET, **{"sendto.side_effect": BlockingIOError})
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as receiver:
-        receiver.bind(("127.0.0.1", 0))
-        receiver.settimeout(DEADLINE_S)
-        helper._send(b"notice", receiver.getsockname())
-        assert receiver.recv(100) == b"notice"
+        notices, sources = zip(*(receiver.recvfrom(100) for _ in range(5)), strict=True)
+        failover.UdpTransport("::", sender.address.port).close()  # the port is free during the late transmissions
+    assert notices == (b"\xab\xcd", b"\xef") * 2 + (b"\xab\xcd",), "an incomplete line is ignored"
+    assert [source[1] == sender.address.port for source in sources] == [True] * 4 + [False]

@@ -161,6 +161,7 @@ def test_invalid_arguments_give_a_helpful_error_without_a_traceback(raw, tmp_pat
         (rb"secret =", b"size = 1\nsecret =", "a size of 1"),
         (rb"secret =", b"tls = true\nsecret =", "must be a table"),
         (rb"\[settings]", b"[tls]\ncertificate = 1\nkey = 'k'\n[settings]", "tls.certificate must be"),
+        (rb"\[settings]", b"[settings]\nsurvivor_continues = true", "is for games"),
     ],
 )
 def test_a_cluster_file_that_cannot_work_is_refused(raw, pattern, replacement, problem):
