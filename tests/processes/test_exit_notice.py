@@ -94,6 +94,19 @@ def test_a_closed_pipe_ends_the_watchdog_without_a_notice(open_cluster, action):
     assert host.is_running()
 
 
+def test_a_process_that_ends_long_after_closing_its_pipe_is_still_reported(open_cluster):
+    cluster = open_cluster(3, ENDLESS, worker=WORKER)
+    host = cluster.wait_until_watched()
+    watchdog = watchdog_of(host)
+
+    def exit_slowly():
+        host.send("exec")
+        wait_for(lambda: not watchdog.net_connections(), "the watchdog to free the port")
+        host.kill()
+
+    assert cause_of_failover(cluster, host, exit_slowly) == "crashed"
+
+
 def test_a_stopped_host_and_a_killed_process_tree_fall_back_to_the_timeout(open_cluster):
     cluster = open_cluster(3)
     host = cluster.wait_until_watched()

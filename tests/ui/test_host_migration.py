@@ -262,7 +262,9 @@ def test_one_of_two_players_plays_on_after_a_crash_but_is_asked_after_a_power_cu
     back.see(lambda f: f["table"]["place"] == place and not f["table"]["away"][place], "its old seat")
     windows = [survivor, back]
     wait_for_votes(windows)
-    assert not [text for window in windows for _, text in window.facts["banners"] if "Waiting" in text]
+    # The survivor may have shown a pause, because a killed window can take seconds to exit on a busy computer.
+    assert not survivor.facts["overlays"]
+    assert not [text for _, text in back.facts["banners"] if "Waiting" in text]
 
     host = host_of(windows)
     other = next(window for window in windows if window is not host)

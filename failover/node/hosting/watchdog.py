@@ -43,9 +43,13 @@ They use a new socket, so that a restarted member can bind its port, and therefo
 Wine, they also cover for a shared socket that sometimes stays unwritable after the member was killed.
 """
 EXIT_GRACE_S = 0.25
-"""How long to wait for the member's process to end after it has closed its pipe, in seconds. An exiting process
-closes its pipes first. A process that is still alive after this long closed the pipe for another reason.
+"""How long to keep the shared socket after the member has closed its pipe, in seconds.
+
+An exiting process closes its pipes first. One that is still alive after this long may have closed the pipe for
+another reason, such as an `exec`, and may want to bind its UDP port again.
 """
+SLOW_EXIT_S = 5.0
+"""How much longer to wait without the shared socket. On a busy computer, a large process takes seconds to exit."""
 _SYS_PIDFD_OPEN = 434
 
 
@@ -144,10 +148,9 @@ class Watchdog:
                     self._datagrams = [self._parse(word) for word in line.split()]
         finally:
             if not self._member.wait(EXIT_GRACE_S):
-                # The member's process closed the pipe but is still running, for example after an `exec`. That
-                # process might want to bind its UDP port again. The watchdog shares the port, so it exits to
-                # release it.
-                os._exit(0)
+                self._socket.close()  # only the late transmissions can succeed now
+                if not self._member.wait(SLOW_EXIT_S):
+                    os._exit(0)
 
     def _parse(self, word: str) -> tuple[list[bytes], tuple[str, int]]:
         ip, port, *datagrams = word.split(",")
