@@ -14,6 +14,7 @@ import pytest
 
 from demo_game.play import journal
 from demo_game.play.network_text import ONLY_LINK
+from demo_game.showcase.verdict import judge
 from failover import sidecar
 from tests.benchmarks.children import ROOT
 from tests.lab.support.homes import Router
@@ -259,3 +260,40 @@ def test_hexhold_and_sidecars_map_their_ports_on_request(internet, require, tmp_
         internet.sidecar_game(0, "--create", "--udp-port", "7002", "--map-port")
         internet.sidecar_game(0, "--udp-port", "7003").type('{"type": "open", "create": true, "map_port": true}')
         wait_for(lambda: router.forwarded().keys() == {7001, 7002, 7003}, router.log)
+
+
+@pytest.mark.long
+def test_two_hexhold_players_in_different_homes_are_killed_in_turn(open_internet, observer):
+    internet = open_internet(Router.CONE, Router.CONE)
+    common = ("--relay", internet.relay, "--pace", "0.3", "--heartbeat", "0.05")
+    commands = {
+        "Ada": (0, "Ada", "host", "--headless", "--players", "2", "--map", "large", "--rounds", "99", *common)
+    }
+    players = {"Ada": internet.hexhold(*commands["Ada"])}
+    commands["Ben"] = (1, "Ben", "bot", players["Ada"].expect(rf"Short code: ({CODE})")[1], *common)
+    players["Ben"] = internet.hexhold(*commands["Ben"])
+
+    def records(name):
+        return list(journal.read(internet.folder / f"{name}.report"))
+
+    def wait_for_moves(*names):
+        since = time.monotonic()
+        wait_for(lambda: all(internet.has_moved(name, since) for name in names), f"moves by {names}")
+
+    for number in range(20):
+        wait_for_moves(*players)
+        wait_for(lambda: all(journal.survives_crash(records(name)) for name in players), "watchdogs")
+        host = observer.wait_for_host(voters=2).name
+        (guest,) = players.keys() - {host}
+        victim, survivor = (guest, host) if number % 2 else (host, guest)
+        players[victim].kill()
+        wait_for_moves(survivor)
+        players[victim] = internet.hexhold(*commands[victim])
+    wait_for_moves(*players)
+    for player in players.values():
+        player.process.terminate()
+        player.process.wait(DEADLINE_S)
+    history = {name: records(name) for name in players}
+    verdict = judge(history)
+    assert (verdict.lost, verdict.doubled, verdict.orders_agree) == (0, 0, True)
+    assert not [each for name in players for each in history[name] if each.get("event") == "QuorumLost"]
