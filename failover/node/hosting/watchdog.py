@@ -12,7 +12,7 @@ This file runs as a script under `python -I -S`, so it may import only the stand
 starts the script and exchanges lines of ASCII with it:
 
     stdin, first line   PID SOCKET                the member's pid and the member's socket
-    stdout, once        ready                     written once the process handle is open
+    stdout, once        ready                     written once the process handle is open and the next line is read
     stdin, afterwards   IP,PORT,DATAGRAMS ...     what to send after the exit; each line replaces the previous one
 
 DATAGRAMS are in hex, separated by commas, and are used in turn for the transmissions to that address.
@@ -121,6 +121,7 @@ class Watchdog:
 
     def run(self) -> None:
         """Wait for the member to exit, and then send the datagrams that it has prepared."""
+        self._set_datagrams(self._input.readline())
         os.write(1, READY)
         _thread.start_new_thread(self._read_datagrams, ())
         if not self._member.wait():
@@ -144,13 +145,16 @@ class Watchdog:
     def _read_datagrams(self) -> None:
         try:
             for line in self._input:
-                if line.endswith("\n"):  # the member may have died in the middle of a line
-                    self._datagrams = [self._parse(word) for word in line.split()]
+                self._set_datagrams(line)
         finally:
             if not self._member.wait(EXIT_GRACE_S):
                 self._socket.close()  # only the late transmissions can succeed now
                 if not self._member.wait(SLOW_EXIT_S):
                     os._exit(0)
+
+    def _set_datagrams(self, line: str) -> None:
+        if line.endswith("\n"):  # the member may have died in the middle of a line
+            self._datagrams = [self._parse(word) for word in line.split()]
 
     def _parse(self, word: str) -> tuple[list[bytes], tuple[str, int]]:
         ip, port, *datagrams = word.split(",")

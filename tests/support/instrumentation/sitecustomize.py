@@ -12,6 +12,7 @@ from pathlib import Path
 import trio
 
 import failover
+from failover.state import machine_calls
 from tests.support.instrumentation import RELAXED_VARIABLE, STATUS_FOLDER_VARIABLE, Report, relaxed_settings_init
 
 PUBLISH_INTERVAL_S = 0.1
@@ -62,3 +63,5 @@ if "demo_game" in sys.orig_argv:
     secrets.token_bytes = fixed_game_secret
 if os.environ.get(RELAXED_VARIABLE):
     failover.Settings.__init__ = relaxed_settings_init
+    # A process that is descheduled during a snapshot would warn about it. Unit tests cover that in virtual time.
+    machine_calls.CHUNK_BUDGET_S = machine_calls.VERY_SLOW_CHUNK_S = 10.0
