@@ -31,11 +31,14 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     referee.py      runs a command by calling the game's code
     legacy.py       protocol 1, in which every member runs the commands
     migration.py    fits a saved state to edited rules
+    event_log.py    carries the events of `ctx.emit` to each player
     machine.py      the state machine, which applies changes
     proposer.py     turns commands into changes on the host
     bots.py         runs `Game.run_on_host`
     host.py         the server function: requests, presence and the clock
     events.py       the events that a player receives
+    frame.py        what a player reads from a room
+    live.py         exchanges the players' live values
     reply.py        a future for plain code, trio and asyncio
     link.py         sends a player's calls, and publishes the state to other threads
     room.py         Room, the player's handle
@@ -49,6 +52,8 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
 """
 
 from failover.rooms.events import (
+    EventsMissed,
+    GameEvent,
     HostMigrated,
     MoveRejected,
     MovesDiscarded,
@@ -56,6 +61,7 @@ from failover.rooms.events import (
     Paused,
     PhaseChanged,
     PlayerChanged,
+    ReachChanged,
     Resumed,
     RoomClosed,
     RoomEvent,
@@ -63,7 +69,7 @@ from failover.rooms.events import (
     SplitEnded,
     StateChanged,
 )
-from failover.rooms.game import Game, GameContext, InvalidMove, Player, RoomHost, move, timer
+from failover.rooms.game import Game, GameContext, InvalidMove, Player, RoomHost, lobby_move, move, timer
 from failover.rooms.local import LocalRoom
 from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
 from failover.rooms.reply import Reply
@@ -71,8 +77,10 @@ from failover.rooms.room import Room
 from failover.rooms.saved import SavedRoom, saved_rooms
 
 __all__ = [
+    "EventsMissed",
     "Game",
     "GameContext",
+    "GameEvent",
     "HostMigrated",
     "InvalidMove",
     "LocalRoom",
@@ -83,6 +91,7 @@ __all__ = [
     "PhaseChanged",
     "Player",
     "PlayerChanged",
+    "ReachChanged",
     "Reply",
     "Resumed",
     "Room",
@@ -96,6 +105,7 @@ __all__ = [
     "create_room",
     "join_room",
     "list_rooms",
+    "lobby_move",
     "move",
     "open_room",
     "resume_room",

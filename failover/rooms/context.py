@@ -3,27 +3,45 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import cached_property
 from typing import Any
 
 from failover import UsageError
 from failover.rooms.conversion import Converter, encode
 from failover.rooms.game import Player, RoomRandom
-from failover.rooms.schema import STATE_MAX, Schema
-from failover.rooms.state import RoomState, Timer
+from failover.rooms.schema import PAYLOAD_MAX, STATE_MAX, Schema
+from failover.rooms.state import Emitted, RoomState, Timer
 
 TIMERS_MAX = 256
+EMITS_MAX = 256
+"""How many events one call of a method may emit. Together, they are limited to `PAYLOAD_MAX` bytes."""
 RESULT = Converter(Any, "the result of the match")
 
 
 class CallContext:
-    """A `GameContext` whose changes accumulate in `room`. They are discarded if the call fails."""
+    """A `GameContext` whose changes take effect only through `finish`."""
 
     def __init__(self, schema: Schema, room: RoomState, random: RoomRandom, player: Player | None) -> None:
-        self._schema, self._player = schema, player
-        self.room = room
-        self.players, self.random, self.time = room.players, random, room.time
+        self._schema, self._player, self._stage = schema, player, room.stage
+        self._is_in_match = room.phase == "playing"
+        self._events: list[Emitted] = []
+        self._room = room
+        self.players, self.random = room.current_players(schema.game), random
+        self.time, self.match = room.time, room.match
+
+    def finish(self) -> RoomState:
+        """Return the room with the call's side effects. Raises Mismatch if the lobby cannot be stored."""
+        room = self._schema.store_lobby(self._room, self.lobby) if "lobby" in vars(self) else self._room
+        if not self._events:
+            return room
+        return replace(room, events=(*room.events, *self._events), event_count=self._events[-1].number)
+
+    @cached_property
+    def lobby(self) -> Any:
+        """See `GameContext.lobby`. Most calls do not use it, and then do not pay for it."""
+        return self._schema.load_lobby(self._room)
 
     @property
     def player(self) -> Player:
@@ -34,27 +52,58 @@ class CallContext:
 
     def start_timer(self, method: Callable[..., None], seconds: float, /, *args: object, **kwargs: object) -> None:
         """See `GameContext.start_timer`."""
+        self._require_match("start_timer")
         if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
             raise UsageError(f"a timer's duration must be a number of seconds, 0 or more, got {seconds!r}")
         name, arguments, others = self._identify(method, args, kwargs)
         if len(others) >= TIMERS_MAX:
             raise UsageError(f"at most {TIMERS_MAX} timers can run at once")
         timers = sorted((*others, Timer(name, arguments, self.time + seconds)), key=lambda each: each.deadline)
-        if self.room.phase == "playing":
-            self.room = replace(self.room, timers=tuple(timers))
+        if self._room.phase == "playing":
+            self._room = replace(self._room, timers=tuple(timers))
 
     def cancel_timer(self, method: Callable[..., None], /, *args: object, **kwargs: object) -> None:
         """See `GameContext.cancel_timer`."""
-        self.room = replace(self.room, timers=self._identify(method, args, kwargs)[2])
+        self._room = replace(self._room, timers=self._identify(method, args, kwargs)[2])
+
+    def time_left(self, method: Callable[..., None], /, *args: object, **kwargs: object) -> float | None:
+        """See `GameContext.time_left`."""
+        name, arguments, _ = self._identify(method, args, kwargs)
+        return self._room.time_left(name, arguments, self.time)
+
+    def emit(self, value: object, to: int | Player | Iterable[int | Player] | None = None) -> None:
+        """See `GameContext.emit`."""
+        data = self._schema.event.encode(value)
+        size = len(data) + sum(len(each.value) for each in self._events)
+        if len(self._events) >= EMITS_MAX or size > PAYLOAD_MAX:
+            raise UsageError(f"one call can emit at most {EMITS_MAX} events, with {PAYLOAD_MAX:,} bytes in all")
+        recipients = None
+        if to is not None:
+            recipients = tuple(dict.fromkeys(map(self._id_of, to if isinstance(to, Iterable) else [to])))
+        self._events.append(Emitted(self._room.event_count + len(self._events) + 1, self._stage, recipients, data))
 
     def end(self, result: object = None) -> None:
         """See `GameContext.end`."""
+        self._require_match("end")
         plain = RESULT.dump(result)
         if (size := len(encode(plain))) > STATE_MAX:
             raise UsageError(
                 f"the result of the match is too large: {size:,} bytes, and the limit is {STATE_MAX:,}"
             )
-        self.room = replace(self.room, phase="over", result=plain, timers=())
+        self._room = replace(self._room, phase="over", result=plain, timers=())
+
+    def _require_match(self, name: str) -> None:
+        if not self._is_in_match:
+            raise UsageError(f"ctx.{name} works only during a match")
+
+    def _id_of(self, recipient: object) -> bytes:
+        if isinstance(recipient, Player):
+            return recipient.id
+        if type(recipient) is not int or not 0 <= recipient < len(self.players):
+            raise UsageError(
+                f"`to` must be a Player or a seat from 0 to {len(self.players) - 1}, got {recipient!r:.60}"
+            )
+        return self.players[recipient].id
 
     def _identify(
         self, method: object, args: tuple[object, ...], kwargs: dict[str, object]
@@ -62,4 +111,4 @@ class CallContext:
         """Return a timer's name and encoded arguments, and all the other running timers."""
         timer = self._schema.find("timer", method)
         key = timer.name, timer.encode_arguments(args, kwargs)
-        return *key, tuple(each for each in self.room.timers if (each.name, each.arguments) != key)
+        return *key, tuple(each for each in self._room.timers if (each.name, each.arguments) != key)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Any, Literal
 
-from failover.rooms.game import Player
-from failover.rooms.state import NO_SEAT, RoomState
+from failover.rooms.game import NO_SEAT, Player
+from failover.rooms.state import RoomState
 
 
 @dataclass(frozen=True)
@@ -26,6 +27,33 @@ class PhaseChanged:
 
     def __str__(self) -> str:
         return "The match has started." if self.phase == "playing" else "The match is over."
+
+
+@dataclass(frozen=True)
+class GameEvent:
+    """The rules have called `ctx.emit`.
+
+    A connected player gets each event once and in order, even if the host changes, and in the same poll as the
+    change that caused it. Events from before the room was opened are not delivered.
+    """
+
+    value: Any
+    """The value that was emitted. `str(event)` is `str(value)`."""
+
+    def __str__(self) -> str:
+        return str(self.value)
+
+
+@dataclass(frozen=True)
+class EventsMissed:
+    """This player may have missed some `GameEvent`s at this point. The view is complete and up to date.
+
+    This follows `Room.rejoin`, a lost connection during which the room emitted more than 1,024 events or 256 kB,
+    or a backlog of more than 4,096 events or 4 MB that the program has not polled.
+    """
+
+    def __str__(self) -> str:
+        return "Some of the game's events were missed."
 
 
 @dataclass(frozen=True)
@@ -65,6 +93,21 @@ class HostMigrated:
 
     def __str__(self) -> str:
         return f"{self.name} is now the host."
+
+
+@dataclass(frozen=True)
+class ReachChanged:
+    """The room's relay has been unavailable for a few seconds, or is back. See `Room.reach`."""
+
+    reach: Literal["internet", "lan"]
+    """Where the room's code works now."""
+    problem: str = ""
+    """Why the code does not work over the internet, and what to do about it."""
+
+    def __str__(self) -> str:
+        if self.reach == "internet":
+            return "The room's code works over the internet again."
+        return f"The room's code works only on the local network: {self.problem}."
 
 
 @dataclass(frozen=True)
@@ -156,9 +199,12 @@ class RoomClosed:
 RoomEvent = (
     StateChanged
     | PhaseChanged
+    | GameEvent
+    | EventsMissed
     | PlayerChanged
     | MoveRejected
     | HostMigrated
+    | ReachChanged
     | Paused
     | Resumed
     | Split

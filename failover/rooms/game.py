@@ -5,9 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from random import Random
-from typing import Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from failover import Chance, FailoverError, UsageError
+
+if TYPE_CHECKING:  # type variables have defaults only from Python 3.13
+    import typing_extensions
+
+    Lobby = typing_extensions.TypeVar("Lobby", covariant=True, default=Any)  # noqa: PLC0105
+    Live = typing_extensions.TypeVar("Live", default=Any)
+else:
+    Lobby, Live = TypeVar("Lobby", covariant=True), TypeVar("Live")
 
 State = TypeVar("State")
 State_co = TypeVar("State_co", covariant=True)
@@ -18,6 +26,10 @@ _Method = TypeVar("_Method", bound=Callable[..., Any])
 
 ROLE = "_failover_role"
 """The attribute in which the decorators record whether a method is a move or a timer."""
+DURING_MATCH = "_failover_during_match"
+"""The attribute that only a lobby move has. It records whether the move is allowed during a match."""
+NO_SEAT = -1
+"""The seat number of a spectator. Of the game's rules, only a lobby move can see it."""
 
 
 class InvalidMove(FailoverError):
@@ -54,6 +66,11 @@ class Player:
     has_left: bool = False
     """Whether the player has left for good. The seat stays in `players` until the next match starts."""
 
+    @property
+    def is_spectator(self) -> bool:
+        """Whether this person has no seat, so that `seat` is -1. Only lobby moves can come from spectators."""
+        return self.seat == NO_SEAT
+
 
 class RoomRandom(Chance, Random):  # type: ignore[misc]  # the two classes name their parameters differently
     """The type of `ctx.random`: a `random.Random` that keeps the numbers of `Chance` for that class's methods."""
@@ -85,8 +102,8 @@ class RoomRandom(Chance, Random):  # type: ignore[misc]  # the two classes name 
         return Random.sample(self, items, count if k is None else k, counts=counts)
 
 
-class GameContext(Protocol):
-    """The `ctx` argument of `setup`, moves, timers and hooks."""
+class GameContext(Protocol[Lobby]):
+    """The `ctx` argument of `setup`, moves, timers and hooks. Write `GameContext[YourLobby]` to type `lobby`."""
 
     @property
     def player(self) -> Player:
@@ -95,7 +112,20 @@ class GameContext(Protocol):
 
     @property
     def players(self) -> tuple[Player, ...]:
-        """All players of this match, indexed by seat. This includes those who have disconnected or left."""
+        """All players of this match, indexed by seat. This includes those who have disconnected or left.
+
+        In a lobby move between matches, this is who would play next, as in `Room.lineup`.
+        """
+        ...
+
+    @property
+    def lobby(self) -> Lobby:
+        """The state that outlasts matches; see `Game.lobby_type`. Change it in place, like the match's state."""
+        ...
+
+    @property
+    def match(self) -> int:
+        """The number of the current or latest match: 1 for the first, and 0 before that."""
         ...
 
     @property
@@ -131,6 +161,27 @@ class GameContext(Protocol):
         **kwargs: Arguments.kwargs,
     ) -> None:
         """Cancel the timer that was started with these arguments, if it is running."""
+        ...
+
+    def time_left(
+        self,
+        method: Callable[Concatenate[Any, GameContext, Arguments], None],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> float | None:
+        """Return the seconds until the timer with these arguments fires, or None if it is not running."""
+        ...
+
+    def emit(self, value: object, to: int | Player | Iterable[int | Player] | None = None) -> None:
+        """Send a `GameEvent`, which the players receive together with this method's changes.
+
+        If the method fails, nothing is sent. One call of a method can emit 256 events, with 60,000 bytes in all.
+
+        Args:
+            value: What happened. It must match `Game.event_type`.
+            to: A seat or a `Player`, or several. The default is everyone, including the spectators.
+        """
         ...
 
     def end(self, result: object = None) -> None:
@@ -195,6 +246,25 @@ def move(method: _Method) -> _Method:
     return method
 
 
+@overload
+def lobby_move(method: _Method, /) -> _Method: ...
+@overload
+def lobby_move(*, during_match: bool) -> Callable[[_Method], _Method]: ...
+def lobby_move(method: Any = None, /, *, during_match: bool = False) -> Any:
+    """Mark a method as a move that changes the lobby: `def choose_team(self, lobby, ctx, team: str)`.
+
+    It works like `move`, but receives the lobby (see `Game.lobby_type`) in place of the match's state. Anyone in
+    the room can send it, including spectators, but only before and between matches. For a move that is always
+    allowed, such as a chat message, write `@lobby_move(during_match=True)`.
+    """
+
+    def mark(method: _Method) -> _Method:
+        setattr(method, DURING_MATCH, during_match)
+        return move(method)
+
+    return mark if method is None else mark(method)
+
+
 def timer(method: _Method) -> _Method:
     """Mark a method as a timer that `ctx.start_timer` can schedule: `def out_of_time(self, state, ctx)`.
 
@@ -230,6 +300,16 @@ class Game(Generic[State]):
     """How many people may watch without a seat. Seats and spectators together are limited to 28."""
     join_in_progress: ClassVar[bool] = False
     """Whether a player can take a free seat during a match; see `on_join`."""
+    lobby_type: ClassVar[Any] = None
+    """The class of a second state that lasts as long as the room, for teams, options or a running score.
+
+    Use a dataclass whose fields all have defaults. The rules reach the instance as `ctx.lobby`, and everyone sees
+    all of it as `Room.lobby`. Seats change between matches, so refer to a player by `Player.id`.
+    """
+    event_type: ClassVar[Any] = Any
+    """The type of the values for `ctx.emit`, such as `Played | Drew | str`. Plain data needs no declaration."""
+    live_type: ClassVar[Any] = Any
+    """The type of the values for `Room.publish`, such as a `Position`. Plain data needs no declaration."""
 
     def __setattr__(self, name: str, value: object) -> None:
         raise UsageError(
@@ -250,6 +330,10 @@ class Game(Generic[State]):
         You need no migration to add a field with a default, to remove a field, or to change a move.
         """
         return state
+
+    def migrate_lobby(self, lobby: Any, version: int, /) -> Any:
+        """Do for the lobby what `migrate` does for the state of the match."""
+        return lobby
 
     def view(self, state: State, player: Player, /) -> Any:
         """Return what `player` may see, which becomes `Room.view`. The default is the whole state.

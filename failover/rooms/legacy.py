@@ -10,10 +10,10 @@ from typing import Any
 
 from failover import Context
 from failover.rooms.conversion import Mismatch, Plain, decode_untrusted, encode
-from failover.rooms.game import InvalidMove, Player, RoomRandom
+from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
 from failover.rooms.referee import OnBug, Referee
 from failover.rooms.schema import Schema
-from failover.rooms.state import NO_SEAT, ROOM, RoomState
+from failover.rooms.state import ROOM, RoomState
 
 SNAPSHOT_FORMAT = 1
 _FIELDS = ("phase", "match", "players", "spectators", "game", "result", "timers", "is_listed", "time", "revision")
@@ -50,6 +50,12 @@ class LegacyReferee(Referee):
         self._index = context.index
         random = RoomRandom(context.epoch, context.index, context.time)
         return self.run(room, command, context.sender, context.time, random)
+
+    def _dispatch(self, command: Any, sender: bytes | None) -> object:
+        match command:
+            case ["batch" | "watch", *_]:
+                command = None
+        return super()._dispatch(command, sender)
 
     def _move(self, player: Player, match: int, name: str, arguments: bytes) -> Plain | None:
         if name not in self._schema.methods["move"]:

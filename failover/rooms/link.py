@@ -6,19 +6,21 @@ values, and call `send`, `spawn` and `next_change`.
 
 from __future__ import annotations
 
+import itertools
 import logging
 import math
 import threading
 from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal, cast
 
 import trio
 
 import failover
-from failover import Closed, FailoverError, Member, MemberId, OutcomeUnknown, WrongVersion
+from failover import Closed, FailoverError, Member, MemberId, NotAdmitted, OutcomeUnknown, WrongVersion
 from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.event_log import Inbox
 from failover.rooms.events import (
     HostMigrated,
     MoveRejected,
@@ -31,20 +33,22 @@ from failover.rooms.events import (
     Split,
     SplitEnded,
 )
+from failover.rooms.frame import EVENTS_MAX
 from failover.rooms.game import InvalidMove
-from failover.rooms.machine import NOT_APPLIED, TICK, RoomView, Signal
+from failover.rooms.live import LiveValues
+from failover.rooms.machine import NOT_APPLIED, TICK, TICK_AS_WATCHER, RoomView, Signal, count_discarded
 from failover.rooms.migration import check_readable
-from failover.rooms.referee import parse_reply
+from failover.rooms.referee import BATCH_MAX, parse_reply
 from failover.rooms.reply import Reply, trio_caller
-from failover.rooms.schema import Schema
+from failover.rooms.schema import PAYLOAD_MAX, Schema
 from failover.rooms.state import RoomState
 
 log = logging.getLogger("failover")
 
 PENDING_MAX = 256
 """How many calls may wait to be sent. Further calls are rejected."""
-EVENTS_MAX = 1024
-"""How many unread events are kept. Older events are dropped."""
+ENTRY_RETRY_S = 0.05
+MUST_UPDATE = "Every player must update the game before anyone can choose to watch."
 REJOIN_PAUSE_S = 1.0
 CLOSE_TIMEOUT_S = 3.0
 """How long closing waits for pending calls."""
@@ -63,10 +67,10 @@ class Call:
 class Link:
     """The member's side of a `Room`. It outlives a member that has to be reopened."""
 
-    def __init__(self, schema: Schema, clock: Callable[[], float]) -> None:
-        self._schema, self.clock = schema, clock
-        self.misfit: WrongVersion | None = None
-        """Why this program's rules cannot use the room, if they cannot. `run` then returns."""
+    def __init__(self, schema: Schema, clock: Callable[[], float], name: str = "", plays: bool = True) -> None:
+        self._schema, self.clock, self.name, self._plays = schema, clock, name, plays
+        self.misfit: WrongVersion | NotAdmitted | None = None
+        """Why this program's rules or this player do not fit the room, if they do not. `run` then returns."""
         self._asked_match = 0
         """The latest match that this player has asked for, or else the one in which the player arrived."""
         self.id = MemberId(b"")
@@ -84,14 +88,17 @@ class Link:
         self._met_names: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game."""
         self.code = self.ticket = ""
+        self.reach: Literal["internet", "lan", "nowhere"] = "nowhere"
         self.is_closed = False
         self.changed = Signal()
         """Notified whenever one of the attributes above changes."""
         self.run_soon = trio_caller()
+        self.inbox, self.live = Inbox(), LiveValues(self.run_soon)
+        self._stored_index = 0
         self._lock = threading.Lock()
         self._waiter: Reply[None] | None = None
         self._calls: deque[Call] = deque()
-        """The unanswered calls. Only the first is in flight, which keeps a player's moves in order."""
+        """The unanswered calls. Only one request is in flight, which keeps a player's moves in order."""
         self._running: tuple[Member[RoomView], trio.Nursery] | None = None
         self._member: Member[RoomView]
         self._is_out_of_sync = False
@@ -202,10 +209,10 @@ class Link:
         """Switch to a newly opened member, before any of its events is passed to `on_event`."""
         self._member, self._is_out_of_sync = member, False
         self.id, self._runs = member.id, self._runs + 1
-        self._asked_match = 0
+        self._asked_match, self._stored_index = 0, member.status().durable_index
 
-    def on_misfit(self, error: WrongVersion) -> None:
-        """End `run`, because this program's rules cannot use the room's state."""
+    def on_misfit(self, error: WrongVersion | NotAdmitted) -> None:
+        """End `run`, because this program's rules or this player do not fit the room."""
         self.misfit = self.misfit or error
         if self._running is not None:
             self._running[1].cancel_scope.cancel()
@@ -272,7 +279,7 @@ class Link:
                 others = (each for each in self.split if each.member != event.member)
                 self._set_split((*others, event) if event.is_split else tuple(others))
             case failover.Rejoined() if event.kept_in:
-                self.notify(MovesDiscarded(event.kept_entries, event.kept_in))
+                self.notify(MovesDiscarded(count_discarded(event.kept_in, event.kept_entries), event.kept_in))
             case failover.Stopped():
                 self._set_split(())
 
@@ -297,42 +304,80 @@ class Link:
     async def _send_calls(self, member: Member[RoomView], nursery: trio.Nursery) -> None:
         # Publish nothing until a command of our own has been applied. Until then, the member is replaying old log
         # entries, and the room's clock is out of date.
-        await self._request(member, TICK)
-        while member.state.room.find(self.id) is None:
-            await member.state.changed.wait()
+        if not await self._enter(member):
+            return
         if self.latest is None:
             self._asked_match = member.state.room.match
+        self.inbox.follow(member.state.events, member.state.room, self.id, self._stored_index)
         self._publish(member.state.room)
         nursery.start_soon(self._publish_changes, member)
+        nursery.start_soon(self.live.run, member)
         while True:
             while not self._calls:
                 await self.changed.wait()
-            await self._send(member, self._calls[0])
+            await self._send_next(member)
 
-    async def _send(self, member: Member[RoomView], call: Call) -> None:
+    async def _enter(self, member: Member[RoomView]) -> bool:
+        """Ask to enter the room, and return whether this player is in it. See `Proposer.answer`."""
+        while True:
+            error, _ = await self._request(member, TICK if self._plays else TICK_AS_WATCHER)
+            if member.state.room.find(self.id) is not None:
+                if error:
+                    self.events.append(MoveRejected("watch", MUST_UPDATE))
+                return True
+            if error and member.state.is_current:
+                self.on_misfit(NotAdmitted(error))
+                return False
+            await trio.sleep(ENTRY_RETRY_S)
+
+    def _next_calls(self, can_batch: bool) -> list[Call]:
+        """Return the first call, and if that is a move, the moves after it that fit into the same request."""
+        with self._lock:
+            calls = list(itertools.islice(self._calls, BATCH_MAX if can_batch else 1))
+        moves = list(itertools.takewhile(lambda call: call.command[0] == "move", calls))
+        sizes = itertools.accumulate(len(call.command[-1]) + len(call.name.encode()) for call in moves)
+        return moves[: sum(size <= PAYLOAD_MAX for size in sizes)] or calls[:1]
+
+    async def _send_next(self, member: Member[RoomView]) -> None:
+        calls = self._next_calls(member.state.is_current)
+        command = calls[0].command
+        if command[0] == "move":  # only now is it known whether an earlier `start` or `ready` was accepted
+            moves = [[max(call.command[1], self._asked_match, 1), *call.command[2:]] for call in calls]
+            command = ["batch", moves] if len(moves) > 1 else ["move", *moves[0]]
         try:
-            command = call.command
-            if command[0] == "move":  # only now is it known whether an earlier `start` or `ready` was accepted
-                command = ["move", max(command[1], self._asked_match, 1), *command[2:]]
             error, value = await self._request(member, encode(command))
-            room = member.state.room
-            self._publish(room)
-            if error is not None:
-                self.reject(call.name, call.reply, InvalidMove(error))
-                return
-            if command in (["start"], ["ready", True]):  # under protocol 1, the reply has no value
-                self._asked_match = value if isinstance(value, int) else room.match + (room.phase != "playing")
-            elif command == ["ready", False]:
-                self._asked_match = 0
+        except BaseException:
+            for call in calls:
+                self.events.append(MoveRejected(call.name, "The connection ended before the move was confirmed."))
+                call.reply.set_exception(OutcomeUnknown(f"the connection ended while {call.name} was pending"))
+            self._forget(len(calls))
+            raise
+        self._publish(member.state.room)
+        if command[0] == "watch" and not member.state.is_current:
+            error = MUST_UPDATE
+        outcomes = cast(list[Any], value) if len(calls) > 1 and error is None else [(error, value)] * len(calls)
+        for call, outcome in zip(calls, outcomes, strict=False):  # the host may have run only the first few
+            self._complete(call, member.state.room, *outcome)
+        self._forget(len(outcomes))
+
+    def _complete(self, call: Call, room: RoomState, error: str | None, value: object) -> None:
+        if error is not None:
+            self.reject(call.name, call.reply, InvalidMove(error))
+            return
+        if call.command in (["start"], ["ready", True]):  # under protocol 1, the reply has no value
+            self._asked_match = value if isinstance(value, int) else room.match + (room.phase != "playing")
+        elif call.command in (["ready", False], ["watch", True]):
+            self._asked_match = 0
+        try:
             call.reply.set_result(call.load(value))
         except Mismatch as mismatch:  # the move was applied, but the host's rules return another type
             call.reply.set_exception(mismatch)
-        finally:
-            if not call.reply.done():
-                self.events.append(MoveRejected(call.name, "The connection ended before the move was confirmed."))
-                call.reply.set_exception(OutcomeUnknown(f"the connection ended while {call.name} was pending"))
-            self._calls.popleft()
-            self.changed.notify()
+
+    def _forget(self, count: int) -> None:
+        with self._lock:
+            for _ in range(count):
+                self._calls.popleft()
+        self.changed.notify()
 
     async def _request(self, member: Member[RoomView], command: bytes) -> tuple[str | None, object]:
         """Send a command, and wait until this member's own state includes it."""
@@ -350,7 +395,7 @@ class Link:
 
     def _publish(self, room: RoomState) -> None:
         previous = self.latest
-        if previous is None or (previous[0].version, previous[0].shape) != (room.version, room.shape):
+        if previous is None or _rules_of(previous[0]) != _rules_of(room):
             try:
                 check_readable(self._schema, room)
             except WrongVersion as error:
@@ -360,3 +405,7 @@ class Link:
             self.latest = room, self.clock(), self._runs
             if previous is None or (previous[0].revision, previous[2]) != (room.revision, self._runs):
                 self.notify()
+
+
+def _rules_of(room: RoomState) -> object:
+    return room.version, room.shape, room.lobby_shape

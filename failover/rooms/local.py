@@ -8,9 +8,11 @@ from typing import Any, Concatenate, Generic, cast
 from failover import Epoch, Generation, Term, UsageError
 from failover.rooms.context import RESULT
 from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.event_log import EventLog, Inbox
+from failover.rooms.events import RoomEvent
+from failover.rooms.frame import Frame, Reader
 from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, RoomRandom, State
 from failover.rooms.referee import Referee, parse_reply
-from failover.rooms.room import Frame
 from failover.rooms.schema import schema_of
 from failover.rooms.state import RoomState
 
@@ -19,41 +21,71 @@ class LocalRoom(Generic[State]):
     """Runs a match in memory, so that a test can play every seat.
 
     The constructor seats the players and starts the match. An exception in your code is raised to the test.
-    `Game.run_on_host` does not run.
+    `Game.run_on_host` does not run. Where a method takes a `seat`, you can also pass a name, such as a
+    spectator's.
 
     Args:
         game: Your `Game` subclass.
         players: The players' names, in seat order.
         seed: Determines the numbers from `ctx.random`.
+        start: Pass False to stay in the lobby, so that the test can send lobby moves and then call `start`.
     """
 
-    def __init__(self, game: type[Game[State]], players: Sequence[str], seed: int = 0) -> None:
+    def __init__(
+        self, game: type[Game[State]], players: Sequence[str], seed: int = 0, *, start: bool = True
+    ) -> None:
         self._schema = schema_of(game)
-        if not game.min_players <= len(players) <= game.max_players:
+        if not (game.min_players if start else 0) <= len(players) <= game.max_players:
             counts = " to ".join(map(str, sorted({game.min_players, game.max_players})))
             raise UsageError(f"the game needs {counts} players, got {len(players)}")
         self._edited: State | None = None
         """The object that `state` last returned, whose changes are stored before the next call."""
+        self._edited_lobby: Any = None
         self._bugs: list[Exception] = []
         self._referee = Referee(self._schema, lambda _, bug: self._bugs.append(bug))
         self._room = RoomState(version=game.version)
         self._epoch = Epoch(Generation(bytes(16)), Term(seed))
         self._index, self._time = 0, 0.0
         self._members: dict[bytes, tuple[str, bool]] = {}
+        self._events = EventLog()
+        self._readers: dict[bytes, Reader] = {}
+        self._live: dict[bytes, bytes] = {}
+        if self._schema.lobby is not None:
+            self._room = self._schema.store_lobby(self._room, self._schema.load_lobby(self._room))
         for name in players:
             self.join(name)
-        self.rematch()
+        if start:
+            self.start()
 
     @property
     def state(self) -> State:
         """The whole state. To set up a situation, change it before the next call: `room.state.turn = 2`."""
+        if not self._room.match:
+            raise UsageError("there is no state before the first match; call start() first")
         if self._edited is None:
             self._edited = self._schema.load(self._room)
         return cast(State, self._edited)
 
     @property
+    def lobby(self) -> Any:
+        """The lobby, or None if the game has none. You can change it like `state`."""
+        if self._edited_lobby is None:
+            self._edited_lobby = self._frame().lobby
+        return self._edited_lobby
+
+    @property
+    def live(self) -> dict[int, Any]:
+        """The latest value that each connected player has published, by seat."""
+        return self._frame().decode_live(self._live)
+
+    @property
+    def match(self) -> int:
+        """The number of the current or latest match: 1 for the first, and 0 before that."""
+        return self._room.match
+
+    @property
     def phase(self) -> str:
-        """The phase: "playing" or "over"."""
+        """The phase: "lobby", "playing" or "over"."""
         return self._room.phase
 
     @property
@@ -66,14 +98,46 @@ class LocalRoom(Generic[State]):
         """The players, indexed by seat."""
         return self._room.players
 
-    def view(self, seat: int | None) -> Any:
+    @property
+    def lineup(self) -> tuple[Player, ...]:
+        """Who would play if a match started now, with the seats that they would get."""
+        return self._room.next_players(self._schema.game)
+
+    @property
+    def spectators(self) -> tuple[str, ...]:
+        """The names of those who are connected but not in `players`."""
+        return self._frame().spectators
+
+    def view(self, seat: int | str | None) -> Any:
         """Return what the player in `seat` sees, or what a spectator sees if `seat` is None."""
         self._store_edits()
-        return Frame(self._schema, self._room, None if seat is None else self.players[seat]).view
+        return self._frame(None if seat is None else self._find(seat)).view
+
+    def poll(self, seat: int | str) -> list[RoomEvent]:
+        """Return the events that `Room.poll` would return to the player in `seat`."""
+        member = self._find(seat).id
+        self._readers[member].advance(self._room, member)
+        events, state_changed = self._readers[member].take()
+        return [*events, *state_changed]
+
+    def time_left(
+        self,
+        method: Callable[Concatenate[Any, Any, GameContext, Arguments], None],
+        /,
+        *args: Arguments.args,
+        **kwargs: Arguments.kwargs,
+    ) -> float | None:
+        """Return the seconds until a timer fires, or None if it is not running."""
+        timer = self._schema.find("timer", method)
+        return self._room.time_left(timer.name, timer.encode_arguments(args, kwargs), self._time)
+
+    def publish(self, seat: int | str, value: object) -> None:
+        """Set the live value of the player in `seat`."""
+        self._live[self._find(seat).id] = self._schema.live.encode(value)
 
     def send(
         self,
-        seat: int,
+        seat: int | str,
         method: Callable[Concatenate[Any, Any, GameContext, Arguments], Result],
         /,
         *args: Arguments.args,
@@ -85,7 +149,7 @@ class LocalRoom(Generic[State]):
             command = ["move", self._room.match, move.name, move.encode_arguments(args, kwargs)]
         except Mismatch as error:
             raise InvalidMove(str(error)) from None
-        result: Result = move.result.load(self._apply(command, self.players[seat].id))
+        result: Result = move.result.load(self._apply(command, self._find(seat).id))
         return result
 
     def advance(self, seconds: float) -> None:
@@ -97,31 +161,64 @@ class LocalRoom(Generic[State]):
         self._time = end
         self._apply(["tick"])
 
-    def rematch(self) -> None:
-        """Start the next match, as if every player had called `Room.ready`."""
-        self._apply(["start"], next(each.id for each in self._room.people if each.is_owner))
+    def ready(self, seat: int | str, is_ready: bool = True) -> None:
+        """Mark the player in `seat` as ready. The next match starts once everyone is."""
+        self._apply(["ready", bool(is_ready)], self._find(seat).id)
 
-    def join(self, name: str) -> None:
+    def start(self) -> None:
+        """Start the next match, as if every player had called `Room.ready`."""
+        self._apply(["start"], next((each.id for each in self._room.people if each.is_owner), None))
+
+    def rematch(self) -> None:
+        """The same as `start`."""
+        self.start()
+
+    def join(self, name: str, *, plays: bool = True) -> None:
         """Add a player, who gets a seat now if `Game.join_in_progress` is true, or else in the next match.
 
-        Raises InvalidMove if `Game.on_join` refuses the seat.
+        With `plays=False`, add a spectator. Raises InvalidMove if `Game.on_join` refuses the seat.
         """
-        member = b"member %d" % self._index
-        self._set_member(member, (name, True))
+        member, inbox = b"member %d" % self._index, Inbox()
+        inbox.follow(self._events, self._room, member, self._index)
+        try:
+            self._apply(["enter", member, name, plays])
+        finally:
+            if self._room.find(member) is not None:
+                self._members[member], self._readers[member] = (name, True), Reader(self._schema, inbox)
+                self._readers[member].advance(self._room, member)
         if member in self._room.refusals:
             raise InvalidMove(self._room.refusals[member])
 
-    def disconnect(self, seat: int) -> None:
+    def watch(self, seat: int | str) -> None:
+        """Make the player in `seat` give it up and watch."""
+        self._apply(["watch", True], self._find(seat).id)
+
+    def take_seat(self, name: str) -> None:
+        """Give a free seat to someone who has chosen to watch."""
+        self._apply(["watch", False], self._find(name).id)
+
+    def disconnect(self, seat: int | str) -> None:
         """Disconnect the player in `seat`."""
-        self._set_member(self.players[seat].id, (self.players[seat].name, False))
+        self._set_member(self._find(seat).id, (self._find(seat).name, False))
 
-    def reconnect(self, seat: int) -> None:
+    def reconnect(self, seat: int | str) -> None:
         """Reconnect the player in `seat`."""
-        self._set_member(self.players[seat].id, (self.players[seat].name, True))
+        self._set_member(self._find(seat).id, (self._find(seat).name, True))
 
-    def leave(self, seat: int) -> None:
+    def leave(self, seat: int | str) -> None:
         """Make the player in `seat` leave for good."""
-        self._set_member(self.players[seat].id, None)
+        self._set_member(self._find(seat).id, None)
+
+    def _find(self, seat: int | str) -> Player:
+        if not isinstance(seat, str):
+            return self.players[seat]
+        for person in self._room.people:
+            if person.name == seat:
+                return person
+        raise UsageError(f"there is no player or spectator named {seat!r}")
+
+    def _frame(self, me: Player | None = None) -> Frame:
+        return Frame(self._schema, self._room, me)
 
     def _set_member(self, member: bytes, name_and_presence: tuple[str, bool] | None) -> None:
         if name_and_presence is None:
@@ -133,14 +230,18 @@ class LocalRoom(Generic[State]):
     def _store_edits(self) -> None:
         if self._edited is not None:
             self._room = self._schema.store(self._room, self._edited)
+        if self._edited_lobby is not None:
+            self._room = self._schema.store_lobby(self._room, self._edited_lobby)
 
     def _apply(self, command: Sequence[object], sender: bytes | None = None) -> object:
         self._store_edits()
-        self._edited = None
+        self._edited = self._edited_lobby = None
         self._index += 1
         self._bugs.clear()
         random = RoomRandom(self._epoch, self._index, self._time)
-        self._room, reply = self._referee.run(self._room, encode(command), sender, self._time, random)
+        before = self._room
+        self._room, reply = self._referee.run(before, encode(command), sender, self._time, random)
+        self._events.on_change(before, self._room, self._index)
         if self._bugs:
             raise self._bugs[0]
         _, error, value = parse_reply(reply)

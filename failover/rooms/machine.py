@@ -1,8 +1,9 @@
 """The state machine of a room: applies the changes that the host has computed, without running the game's code.
 
 A change is the CBOR array `[base, delta, reply, move]`. The delta applies to the encoded room of revision `base`,
-or to no bytes if `base` is None. `move` is the player's move that caused the change, if any. It only serves as a
-record, for example in a file of discarded moves. A change can be larger than a command, so it is sent in parts:
+or to no bytes if `base` is None. `move` is the player's move that caused the change, if any, or the list of a
+batch's moves. It only serves as a record, for example in a file of discarded moves. A change can be larger than a
+command, so it is sent in parts:
 
     kind (1 byte)       PART for every part but the last; then MOVE for a player's move, or else CHANGE
     offset (4 bytes)    the part's position in the change; 0 discards the parts that an earlier host left
@@ -11,18 +12,25 @@ record, for example in a file of discarded moves. A change can be larger than a 
 The change takes effect with its last part. Any other command only advances the clock. Saved rooms contain these
 commands, so their meaning must never change.
 
-This is protocol 2; `legacy` has protocol 1. The members agree on the protocol through the cluster's version, which
-the library raises only when every member supports the new one. It is `Game.version` under protocol 1, and
-`PROTOCOL_VERSION` under protocol 2, where `Game.version` is part of the room's state instead.
+This is protocol 3; `legacy` has protocol 1. The members agree on the protocol through the cluster's version, which
+the library raises only when every member supports the new one. It is `Game.version` under protocol 1. From
+protocol 2 on, it is `GAME_VERSION_MAX` plus the protocol, and `Game.version` is part of the room's state instead.
+
+Protocol 3 adds the commands "batch", "enter" and "watch", and the room's fields in `_OPTIONAL`. A field is left
+out while it has its default, so a room that uses none of them is encoded as under protocol 2.
 """
 
 from __future__ import annotations
 
+import base64
 import hashlib
+import json
 from collections import deque
 from collections.abc import Container, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
 
 import trio
 
@@ -31,28 +39,39 @@ from failover.rooms import legacy
 from failover.rooms.codes import is_same_name
 from failover.rooms.conversion import Mismatch, decode_untrusted, encode
 from failover.rooms.delta import diff, patch_untrusted
+from failover.rooms.event_log import EventLog
 from failover.rooms.referee import MOVE_PREFIX, OnBug, log_bug
 from failover.rooms.schema import GAME_VERSION_MAX, STATE_MAX, Schema
 from failover.rooms.state import ROOM, RoomState
 
-PROTOCOL = 2
-PROTOCOL_VERSION = GAME_VERSION_MAX + PROTOCOL
+CHANGES_VERSION = GAME_VERSION_MAX + 2
+"""The first cluster version whose log holds changes."""
+PROTOCOL_VERSION = GAME_VERSION_MAX + 3
 PART, CHANGE, MOVE = b"P", b"C", b"M"
-TICK = encode(["tick"])
+TICK, TICK_AS_WATCHER = encode(["tick"]), encode(["tick", "watch"])
+"""A member sends one of these as its first request, depending on whether its player wants a seat."""
 NOT_APPLIED = b"\x00"
 """The reply to a change that did not apply to the current revision. The sender must send its command again."""
 CHUNK_SIZE = 60_000
 ROOM_SIZE_MAX = 4 * STATE_MAX
 """A bound on the encoded room, which also holds the timers' arguments and the result."""
 REJECTED_KEPT = 4096
+_OPTIONAL = {"watchers": [], "lobby": b"", "lobby_shape": "", "event_count": 0, "events": []}
 
 
 def encode_room(room: RoomState) -> bytes:
     """Encode everything about a room except its clock, which every log entry carries anyway."""
-    return encode(ROOM.dump(replace(room, time=0.0)))
+    plain: Any = ROOM.dump(replace(room, time=0.0))
+    return encode({name: value for name, value in plain.items() if value or name not in _OPTIONAL})
 
 
-def encode_change(base: int | None, old: bytes, new: bytes, reply: bytes, move: bytes = b"") -> list[bytes]:
+def _decode_room_untrusted(encoded: bytes) -> RoomState:
+    plain = decode_untrusted(encoded)
+    room: RoomState = ROOM.load(_OPTIONAL | plain if type(plain) is dict else plain)
+    return room
+
+
+def encode_change(base: int | None, old: bytes, new: bytes, reply: bytes, move: object = b"") -> list[bytes]:
     """Return the commands that turn the encoded room `old`, of revision `base`, into `new`."""
     data = encode([base, diff(old, new), reply, move])
     offsets = range(0, len(data), CHUNK_SIZE)
@@ -63,6 +82,16 @@ def encode_change(base: int | None, old: bytes, new: bytes, reply: bytes, move: 
 def is_change(command: bytes) -> bool:
     """Return whether a command is a part of a change."""
     return command[:1] in (PART, CHANGE, MOVE)
+
+
+def count_discarded(path: str, entries: int) -> int:
+    """Return how many moves a file of discarded log entries holds. That is more than `entries` with batches."""
+    with suppress(OSError, ValueError, MalformedBytes), Path(path).open(encoding="utf-8") as lines:
+        for line in lines:
+            command = base64.b64decode(json.loads(line).get("command", ""))
+            if command.startswith(MOVE + bytes(4)) and type(moves := decode_untrusted(command[5:])[-1]) is list:
+                entries += len(moves) - 1
+    return entries
 
 
 def version_refusal(room_version: int, joiner_version: int) -> str:
@@ -103,6 +132,9 @@ class RoomView:
     """Notified after every batch of commands."""
     rescheduled: Signal
     """Notified only when the phase or the timers change, so that other moves do not wake the host's tasks."""
+    events: EventLog
+    is_current: bool
+    """Whether the members have agreed on this library's protocol, so that all commands can be used."""
 
 
 class RoomMachine:
@@ -117,6 +149,7 @@ class RoomMachine:
         self._schedule: object = None
         self._index, self._rejected = 0, deque([0], maxlen=REJECTED_KEPT)
         self._encoded, self._parts = b"", bytearray()
+        self._events, self._cluster_version = EventLog(), 0
         self.room = RoomState()
         self.legacy = legacy.LegacyReferee(schema, on_bug)
         self.application_id, self.oldest_version = self._game.id, self._game.version
@@ -151,8 +184,8 @@ class RoomMachine:
 
     def apply(self, command: bytes, context: Context) -> bytes:
         """Apply a command, and return its reply."""
-        self._index, reply = context.index, NOT_APPLIED
-        if is_change(command) and context.version >= PROTOCOL_VERSION:
+        self._index, self._cluster_version, reply = context.index, context.version, NOT_APPLIED
+        if is_change(command) and context.version >= CHANGES_VERSION:
             with suppress(MalformedBytes, Mismatch):
                 reply = self._apply_part(command)
             if reply == NOT_APPLIED:
@@ -173,7 +206,8 @@ class RoomMachine:
         match decode_untrusted(data):
             case [base, list(delta), bytes(reply), _] if base in (None, self.room.revision) and len(reply) < 2**16:
                 encoded = patch_untrusted(b"" if base is None else self._encoded, delta, ROOM_SIZE_MAX)
-                self.room, self._encoded = ROOM.load(decode_untrusted(encoded)), encoded
+                before, self.room, self._encoded = self.room, _decode_room_untrusted(encoded), encoded
+                self._events.on_change(before, self.room, self._index)
                 return reply
         return NOT_APPLIED
 
@@ -188,13 +222,22 @@ class RoomMachine:
             self._schedule = schedule
             self._rescheduled.notify()
         rejected = self._rejected
+        is_current = self._cluster_version >= PROTOCOL_VERSION and not self.room.is_legacy
         return RoomView(
-            self.room, self._encoded, self._index, rejected, rejected[-1], self._changed, self._rescheduled
+            self.room,
+            self._encoded,
+            self._index,
+            rejected,
+            rejected[-1],
+            self._changed,
+            self._rescheduled,
+            self._events,
+            is_current,
         )
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield the encoded state in chunks."""
-        data = self._dump()
+        data = self._dump(self._events.dump()) if self.room.event_count else self._dump()
         return (data[at : at + CHUNK_SIZE] for at in range(0, len(data), CHUNK_SIZE))
 
     def restore(self, chunks: Iterable[bytes]) -> None:
@@ -202,9 +245,10 @@ class RoomMachine:
         match decode_untrusted(b"".join(chunks)):
             case [legacy.SNAPSHOT_FORMAT, dict(plain)]:
                 self.room, self._encoded, self._parts = legacy.load_snapshot(plain), b"", bytearray()
-            case [2, bytes(encoded), float(time), bytes(parts)]:
-                self.room = replace(ROOM.load(decode_untrusted(encoded)), time=time)
+            case [2, bytes(encoded), float(time), bytes(parts), *events] if len(events) <= 1:
+                self.room = replace(_decode_room_untrusted(encoded), time=time)
                 self._encoded, self._parts = encoded, bytearray(parts)
+                self._events.restore(events[0] if events else [])
             case _:
                 raise WrongVersion("The room was saved by a newer version of the game. Update the game.")
 
@@ -212,9 +256,9 @@ class RoomMachine:
         """Return a hash of the encoded state."""
         return hashlib.blake2b(self._dump(), digest_size=16).digest()
 
-    def _dump(self) -> bytes:
+    def _dump(self, *events: object) -> bytes:
         room = self.room
         if room.is_legacy and not self._parts:
             return legacy.dump_snapshot(room)
         encoded = encode_room(replace(room, shape="")) if room.is_legacy else self._encoded
-        return encode([PROTOCOL, encoded, float(room.time), bytes(self._parts)])
+        return encode([2, encoded, float(room.time), bytes(self._parts), *events])

@@ -1,16 +1,46 @@
-"""Carries a room's state over to the rules that this program has, after they were edited or updated."""
+"""Carries a room's state and lobby over to the rules that this program has, after they were edited or updated."""
 
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable, Iterator
 from dataclasses import replace
+from typing import Any, NamedTuple
 
 from failover import WrongVersion
-from failover.rooms.conversion import Mismatch, decode_untrusted, thaw
+from failover.rooms.conversion import Converter, Mismatch, decode_untrusted, thaw
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
 log = logging.getLogger("failover")
+
+
+class _Part(NamedTuple):
+    """The match's state or the lobby, as a room has stored it."""
+
+    name: str
+    migrate: str
+    """The name of the game's method that converts this part."""
+    data: bytes
+    shape: str
+    converter: Converter
+    load: Callable[..., Any]
+    store: Callable[[RoomState, object], RoomState]
+
+
+def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
+    if room.match:
+        yield _Part("state", "migrate", room.game, room.shape, schema.state, schema.load, schema.store)
+    if schema.lobby is not None:
+        yield _Part(
+            "lobby",
+            "migrate_lobby",
+            room.lobby,
+            room.lobby_shape,
+            schema.lobby,
+            schema.load_lobby,
+            schema.store_lobby,
+        )
 
 
 def migrated(schema: Schema, room: RoomState) -> RoomState:
@@ -19,28 +49,28 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
     Raises:
         WrongVersion: The state does not fit, or is from a newer version.
     """
-    game = schema.game
-    if (room.version, room.shape) == (game.version, schema.state.shape):
+    game, parts = schema.game, list(_parts(schema, room))
+    is_current = (room.version, room.shape) == (game.version, schema.state.shape)
+    if is_current and all(part.shape == part.converter.shape for part in parts):
         return room
     check_readable(schema, room, allows_older=True)
     updated = replace(room, version=game.version, shape=schema.state.shape, revision=room.revision + 1)
-    if not room.match:
-        return updated
     dropped: list[str] = []
-    try:
-        if _needs_migrate(schema, room):
-            data = thaw(decode_untrusted(room.game))
-            returned = game.migrate(data, room.version)
-            state = schema.state.adapt(data if returned is None else returned, dropped.append)
-        else:
-            state = schema.load(room, dropped.append)
-        updated = schema.store(updated, state)
-    except Mismatch as error:
-        raise _misfit(schema, room, error) from None
-    except Exception as error:
-        problem = f"{schema.qualified('migrate')} raised {type(error).__name__}: {error}"
-        log.exception("%s raised an exception", schema.qualified("migrate"))
-        raise _misfit(schema, room, problem) from error
+    for part in parts:
+        try:
+            if _needs_migrate(schema, room, part):
+                data = thaw(decode_untrusted(part.data))
+                returned = getattr(game, part.migrate)(data, room.version)
+                value = part.converter.adapt(data if returned is None else returned, dropped.append)
+            else:
+                value = part.load(room, dropped.append)
+            updated = part.store(updated, value)
+        except Mismatch as error:
+            raise _misfit(schema, room, part, error) from None
+        except Exception as error:
+            problem = f"{schema.qualified(part.migrate)} raised {type(error).__name__}: {error}"
+            log.exception("%s raised an exception", schema.qualified(part.migrate))
+            raise _misfit(schema, room, part, problem) from error
     for path in dropped:
         log.warning("dropped %s from the room, because the game no longer has that field", path)
     return updated
@@ -58,28 +88,29 @@ def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = Fals
         raise WrongVersion(f"{versions} Update the game.")
     if 0 < room.version < version and not allows_older:
         raise WrongVersion(f"{versions} The other players must update the game.")
-    if room.match and room.shape != schema.state.shape and not _needs_migrate(schema, room):
-        try:
-            schema.load(room)
-        except Mismatch as error:
-            raise _misfit(schema, room, error) from None
+    for part in _parts(schema, room):
+        if part.shape != part.converter.shape and not _needs_migrate(schema, room, part):
+            try:
+                part.load(room)
+            except Mismatch as error:
+                raise _misfit(schema, room, part, error) from None
 
 
-def _needs_migrate(schema: Schema, room: RoomState) -> bool:
-    return schema.has_migrate and 0 < room.version < schema.game.version
+def _needs_migrate(schema: Schema, room: RoomState, part: _Part) -> bool:
+    return bool(part.data) and schema.overrides(part.migrate) and 0 < room.version < schema.game.version
 
 
-def _misfit(schema: Schema, room: RoomState, problem: object) -> WrongVersion:
-    version, name = schema.game.version, type(schema.game).__name__
-    if _needs_migrate(schema, room):
-        remedy = f"Correct {name}.migrate."
+def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> WrongVersion:
+    version, method = schema.game.version, schema.qualified(part.migrate)
+    if _needs_migrate(schema, room, part):
+        remedy = f"Correct {method}."
     elif room.is_legacy:
         remedy = "Open it once with the rules that it was played with."
     elif room.version < version:
-        remedy = f"Define {name}.migrate to convert it."
+        remedy = f"Define {method} to convert it."
     else:
-        remedy = f"Set version = {version + 1} and define {name}.migrate to convert it."
+        remedy = f"Set version = {version + 1} and define {method} to convert it."
     return WrongVersion(
-        f"The room's state, from version {room.version or version} of the game, does not fit version {version}: "
-        f"{problem}. {remedy} The saved game is unchanged."
+        f"The room's {part.name}, from version {room.version or version} of the game, does not fit version "
+        f"{version}: {problem}. {remedy} The saved game is unchanged."
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
+from types import UnionType
 from typing import Any, Protocol, cast
 
 import trio
@@ -13,7 +14,7 @@ import failover
 from failover import ListedGame, UsageError
 from failover.node.runtime.loop_thread import LoopThread
 from failover.rooms import log_filter
-from failover.rooms.game import Game, Player
+from failover.rooms.game import Game, Live, Lobby, Player
 from failover.rooms.reply import is_in_trio
 from failover.rooms.room import Room, View
 from failover.rooms.saved import SavedRoom
@@ -21,8 +22,18 @@ from failover.rooms.schema import schema_of
 from failover.rooms.session import Session
 
 
-class GameWithView(Protocol[View]):
-    """Any `Game`. This protocol lets a type checker infer the type of `Room.view` from `Game.view`."""
+class GameTypes(Protocol[View, Lobby, Live]):  # type: ignore[misc]  # `Room` also accepts a `Live`
+    """Any `Game`. This protocol lets a type checker infer the types of `Room.view`, `lobby` and `live`."""
+
+    @property
+    def lobby_type(self) -> type[Lobby] | None:
+        """See `Game.lobby_type`."""
+        ...
+
+    @property
+    def live_type(self) -> type[Live] | UnionType:
+        """See `Game.live_type`."""
+        ...
 
     def view(self, state: Any, player: Player, /) -> View:
         """See `Game.view`."""
@@ -30,13 +41,14 @@ class GameWithView(Protocol[View]):
 
 
 def create_room(
-    game: type[GameWithView[View]],
+    game: type[GameTypes[View, Lobby, Live]],
     *,
     name: str,
     listed: bool = False,
+    plays: bool = True,
     relay: str | Sequence[str] | None = None,
     **options: Any,
-) -> Room[View]:
+) -> Room[View, Lobby, Live]:
     """Create a room and enter its lobby. Give `room.code` to the other players.
 
     Use the result in a `with` block, or call its `close` method. The room runs in a background thread.
@@ -45,22 +57,25 @@ def create_room(
         game: Your `Game` subclass.
         name: The player's name, 1 to 64 bytes of UTF-8.
         listed: Whether the room appears in `list_rooms`, in which case anyone on the local network can join.
+        plays: Pass False to enter as a spectator, who gets no seat until `Room.take_seat`. This needs
+            `Game.max_spectators`. It has no effect on a player who returns to a saved room.
         relay: A relay server (`failover relay`) as "HOST", "HOST:PORT" or "KEY@HOST:PORT", or a list of them.
             With a relay, the room's code and ticket work over the internet. None reads the FAILOVER_RELAY
             environment variable, and "" forbids any relay.
         options: Network options for `failover.open_member`, such as `port`, `addresses` and `settings`.
     """
-    return _open_in_thread(game, None, name, listed, {**options, "relay": relay})
+    return _open_in_thread(game, None, name, listed, {**options, "relay": relay, "plays": plays})
 
 
 def join_room(
-    game: type[GameWithView[View]],
+    game: type[GameTypes[View, Lobby, Live]],
     code: str,
     *,
     name: str,
+    plays: bool = True,
     relay: str | Sequence[str] | None = None,
     **options: Any,
-) -> Room[View]:
+) -> Room[View, Lobby, Live]:
     """Join a room, and block until this player is in it. The other arguments are those of `create_room`.
 
     If a player of this name was in the room on this computer and has not left, they get their seat back. Every
@@ -83,12 +98,16 @@ def join_room(
     """
     if not isinstance(code, str):
         raise UsageError(f"code must be a room's code or ticket, got {code!r}")
-    return _open_in_thread(game, code, name, False, {**options, "relay": relay})
+    return _open_in_thread(game, code, name, False, {**options, "relay": relay, "plays": plays})
 
 
 def resume_room(
-    game: type[GameWithView[View]], saved: SavedRoom, *, relay: str | Sequence[str] | None = None, **options: Any
-) -> Room[View]:
+    game: type[GameTypes[View, Lobby, Live]],
+    saved: SavedRoom,
+    *,
+    relay: str | Sequence[str] | None = None,
+    **options: Any,
+) -> Room[View, Lobby, Live]:
     """Return to a room from `saved_rooms`, in the same seat.
 
     If too few of the other players are back, the room opens in the phase "connecting" and emits `Paused`. If
@@ -107,20 +126,21 @@ def resume_room(
 
 @asynccontextmanager
 async def open_room(
-    game: type[GameWithView[View]],
+    game: type[GameTypes[View, Lobby, Live]],
     code: str | SavedRoom | None = None,
     *,
     name: str = "Player",
     listed: bool = False,
+    plays: bool = True,
     relay: str | Sequence[str] | None = None,
     **options: Any,
-) -> AsyncIterator[Room[View]]:
+) -> AsyncIterator[Room[View, Lobby, Live]]:
     """Open a room in an `async with` block, under trio or asyncio, without blocking the event loop.
 
     This creates a room if `code` is None, joins one if it is a string, and resumes one if it is a `SavedRoom`. See
     `create_room` and `join_room` for the other arguments and the errors.
     """
-    listed, options = listed and code is None, {**options, "relay": relay}
+    listed, options = listed and code is None, {**options, "relay": relay, "plays": plays}
     if is_in_trio():
         schema = schema_of(cast(type[Game[Any]], game))
         session = Session(schema, code, name, listed, options)

@@ -16,21 +16,38 @@ from __future__ import annotations
 
 import itertools
 import logging
+import math
 
 import trio
 
 from failover import Host, Overloaded, Request, WrongVersion
-from failover.rooms.conversion import encode
+from failover.rooms.conversion import decode_untrusted, encode
 from failover.rooms.game import RoomRandom
-from failover.rooms.machine import PROTOCOL_VERSION, TICK, RoomView, encode_change, encode_room, is_change
+from failover.rooms.machine import (
+    CHANGES_VERSION,
+    PROTOCOL_VERSION,
+    TICK,
+    TICK_AS_WATCHER,
+    RoomView,
+    encode_change,
+    encode_room,
+    is_change,
+)
 from failover.rooms.migration import migrated
-from failover.rooms.referee import MOVE_PREFIX, OnBug, Referee
+from failover.rooms.referee import MOVE_PREFIX, OnBug, Referee, parse_reply
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
 log = logging.getLogger("failover")
 
 RETRY_S = 0.05
+BATCH_SHARE, BATCH_MIN_S, BATCH_MAX_S = 0.2, 0.001, 0.02
+"""A batch of moves may take this share of the time since its sender's previous request, within these limits.
+
+A player on a slow link thus gets many moves into each round trip, while a flood on a fast link is cut into slices
+that barely delay the other players.
+"""
+_BATCH_PREFIX = encode(["batch", 0])[:-1]
 
 
 class Proposer:
@@ -46,15 +63,21 @@ class Proposer:
         self._stays_legacy = False
         self._members: object = None
         """The member list that was proposed last, or None if this host has proposed nothing yet."""
+        self._served_at: dict[bytes, float] = {}
 
     async def answer(self, request: Request) -> None:
-        """Run a player's command, and propose its change."""
+        """Run a player's command, and propose its change.
+
+        A newcomer enters the room with their first request, because only that shows whether they want a seat.
+        """
         async with self._lock:
             await self._catch_up()
             if self._working is None and is_change(request.body):
                 request.refuse("The command is malformed.")
+            elif request.body in (TICK, TICK_AS_WATCHER) and self._is_current:
+                await self._propose(self._entry(request), request)
             else:
-                await self._propose(request.body, request)
+                await self._propose(request.body, request, request.sender)
 
     async def commit(self, command: bytes) -> bytes:
         """Run one of the host's own commands, and return its reply once it is committed."""
@@ -73,13 +96,26 @@ class Proposer:
         async with self._lock:
             await self._catch_up()
 
+    @property
+    def _is_current(self) -> bool:
+        return self._working is not None and self._host.version >= PROTOCOL_VERSION
+
+    def _entry(self, request: Request) -> bytes:
+        for member in self._host.members:
+            if member.id == request.sender and member.is_connected:
+                return encode(["enter", member.id, member.name, request.body == TICK])
+        return TICK  # the member repeats its request until it is in the room
+
     async def _catch_up(self) -> None:
         host = self._host
-        is_agreed = host.version >= PROTOCOL_VERSION and not self._stays_legacy
+        is_agreed = host.version >= CHANGES_VERSION and not self._stays_legacy
         if host.state.last_rejected != self._last_rejected or (self._working is None and is_agreed):
             await self._start_from_committed_state()
-        # This comes before every command, so that a player's arrival precedes their first command.
+        # This comes before every command, so that a player's return precedes their first command.
         members = [(each.id, each.name, each.is_connected) for each in host.members if not each.is_witness]
+        if self._working is not None and self._is_current:
+            entered = {each.id for each in self._working[0].people}
+            members = [each for each in members if each[0] in entered]
         if members != self._members:
             await self._propose(encode(["members", members]))
             self._members = members
@@ -105,17 +141,20 @@ class Proposer:
             await self._wait_for(await self._append(encode_change(base, old, encoded, b""), None))
         self._working, self._last_rejected = (room, encoded), view.last_rejected
 
-    async def _propose(self, command: bytes, request: Request | None = None) -> tuple[int, bytes]:
-        """Run a command and propose its change. Return the log index and the reply."""
+    async def _propose(
+        self, command: bytes, request: Request | None = None, sender: bytes | None = None
+    ) -> tuple[int, bytes]:
+        """Run a command for `sender` or the host, and propose its change. Return the log index and the reply."""
         if self._working is None:
             return await self._append([command], request), b""
-        (before, old), sender, time = self._working, request.sender if request else None, self._host.time
+        (before, old), time = self._working, self._host.time
         random = RoomRandom(self._host.epoch, next(self._draws), time)
-        room, reply = self._referee.run(before, command, sender, time, random)
+        idle_s = time - self._served_at.get(sender or b"", -math.inf)
+        deadline = time + min(max(BATCH_SHARE * idle_s, BATCH_MIN_S), BATCH_MAX_S)
+        room, reply = self._referee.run(before, command, sender, time, random, lambda: self._host.time < deadline)
+        self._served_at[sender or b""] = self._host.time
         new = encode_room(room)
-        change = encode_change(
-            before.revision, old, new, reply, command if command.startswith(MOVE_PREFIX) else b""
-        )
+        change = encode_change(before.revision, old, new, reply, _moves_in(command, reply))
         index = await self._append(change, request)
         self._working = room, new
         if room.match:
@@ -143,3 +182,10 @@ class Proposer:
                 return await self._host.commit(command)
             except Overloaded:
                 await trio.sleep(RETRY_S)
+
+
+def _moves_in(command: bytes, reply: bytes) -> object:
+    """Return the record of the moves that a command has run, for its change."""
+    if command.startswith(_BATCH_PREFIX) and isinstance(outcomes := parse_reply(reply)[2], list):
+        return decode_untrusted(command)[1][: len(outcomes)]
+    return command if command.startswith(MOVE_PREFIX) else b""

@@ -3,13 +3,17 @@
 A command is a CBOR array:
 
     From the host       ["members", [[id, name, is_connected], ...]]    who is in the cluster
+                        ["enter", id, name, plays]                      a newcomer; see `Proposer.answer`
                         ["tick"]                                        fires the timers that are due
                         ["bot", seat, match, name, arguments]           a move from `Game.run_on_host`
-    From a player       ["tick"], ["ready", is_ready], ["move", match, name, arguments]
+    From a player       ["tick"], ["ready", is_ready], ["watch", is_watching], ["move", match, name, arguments]
+                        ["batch", [[match, name, arguments], ...]]      several moves, in order
     From the owner      ["start"], ["list"], ["add bot", name], ["remove bot", id], ["ban", id]
 
 The reply is `[revision, error, value]`, where `error` is None unless the command was rejected. The value of
-"ready" and "start" is the number of the match that the player has asked for.
+"ready" and "start" is the number of the match that the player has asked for. That of "batch" has an
+`[error, value]` for each move that was run. These can be fewer than were sent, and the player sends the rest
+again.
 
 `LegacyReferee` inherits from `Referee`, and must keep the results of protocol 1. If you change what a command
 does, override the old behavior there.
@@ -24,11 +28,11 @@ from dataclasses import replace
 from typing import Any
 
 from failover import FailoverError, MalformedBytes
-from failover.rooms.context import CallContext
+from failover.rooms.context import EMITS_MAX, CallContext
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
-from failover.rooms.game import InvalidMove, Player, RoomRandom
-from failover.rooms.schema import Method, Schema
-from failover.rooms.state import NO_SEAT, RoomState
+from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
+from failover.rooms.schema import PAYLOAD_MAX, Method, Schema
+from failover.rooms.state import RoomState
 
 log = logging.getLogger("failover")
 
@@ -36,6 +40,7 @@ FIRINGS_MAX = 64
 """How many timers one command fires at most, so that a timer that restarts itself at once cannot loop forever."""
 REASON_MAX = 500
 BANNED_MAX = 256
+BATCH_MAX = 64
 MOVE_PREFIX = encode(["move", 0, 0, 0])[:-3]
 _MEMBERS = Converter(list[tuple[bytes, str, bool]], "members")
 
@@ -62,23 +67,42 @@ class Referee:
         self._room: RoomState
         self._time: float
         self._random: RoomRandom
+        self._has_time: Callable[[], bool]
 
     def run(
-        self, room: RoomState, command: bytes, sender: bytes | None, time: float, random: RoomRandom
+        self,
+        room: RoomState,
+        command: bytes,
+        sender: bytes | None,
+        time: float,
+        random: RoomRandom,
+        has_time: Callable[[], bool] = lambda: True,
     ) -> tuple[RoomState, bytes]:
         """Fire the timers that are due, run the command, and return the new state and the reply.
 
-        A rejected command changes nothing.
+        A rejected command changes nothing. A batch ends early once `has_time` returns False.
         """
-        self._room, self._time, self._random = room, time, random
+        start = self._room = replace(room, events=()) if room.events else room
+        self._time, self._random, self._has_time = time, random, has_time
         self._fire_timers()
-        error, value, unchanged = None, None, self._room
+        error, value = self._attempt(lambda: self._dispatch(decode_untrusted(command), sender))
+        if self._room is not start:
+            room = replace(self._room, revision=room.revision + 1)
+        return replace(room, time=time), encode([room.revision, error, value])
+
+    def _attempt(self, action: Callable[..., object], *args: object) -> tuple[str | None, object]:
+        """Call `action`, and return the error and the value. If it is rejected, undo its changes."""
+        unchanged = self._room
         try:
-            value = self._dispatch(decode_untrusted(command), sender)
+            return None, action(*args)
         except (InvalidMove, Mismatch, MalformedBytes) as rejection:
-            error, self._room = _reason(rejection), unchanged
-        revision = room.revision + (self._room is not room)
-        return replace(self._room, time=time, revision=revision), encode([revision, error, value])
+            self._room = unchanged
+            return _reason(rejection), None
+
+    def _has_many_events(self) -> bool:
+        """Return whether further moves and timers should wait for the next change, to keep this one small."""
+        events = self._room.events
+        return len(events) >= EMITS_MAX or sum(len(each.value) for each in events) >= PAYLOAD_MAX
 
     # --- commands ---
 
@@ -89,6 +113,11 @@ class Referee:
             case ["members", members] if sender is None:
                 self._update_members(_MEMBERS.load(members))
                 return None
+            case ["enter", bytes(member), str(name), bool(plays)] if sender is None:
+                self._admit(Player(NO_SEAT, name, member), plays)
+                return None
+            case ["batch", list(moves)] if moves:
+                return self._batch(moves, sender)
             case ["bot", int(seat), int(match), str(name), bytes(arguments)] if sender is None:
                 if not 0 <= seat < len(self._room.players):
                     raise InvalidMove("There is no such seat.")
@@ -103,10 +132,26 @@ class Referee:
             raise InvalidMove("You are not in this room.")
         return player
 
+    def _batch(self, moves: list[Any], sender: bytes | None) -> list[tuple[str | None, object]]:
+        outcomes: list[tuple[str | None, object]] = []
+        size = 0
+        for move in moves[:BATCH_MAX]:
+            before = self._room
+            outcome = self._attempt(self._dispatch, ["move", *move] if type(move) is list else None, sender)
+            if (size := size + len(encode(outcome))) > PAYLOAD_MAX and outcomes:  # the reply would be too large
+                self._room = before
+                break
+            outcomes.append(outcome)
+            if not self._has_time() or self._has_many_events():
+                break
+        return outcomes
+
     def _move(self, player: Player, match: int, name: str, arguments: bytes) -> Plain | None:
         moves = self._schema.methods["move"]
         if name not in moves:
             raise InvalidMove(f"Unknown move {name!r:.60}; the moves are: {', '.join(moves)}.")
+        if moves[name].is_lobby_move:
+            return self._lobby_move(player, moves[name], arguments)
         if match > self._room.match or not self._room.match:
             raise InvalidMove("The match has not started.")
         if match < self._room.match or self._room.phase != "playing":
@@ -115,9 +160,21 @@ class Referee:
             raise InvalidMove("Spectators cannot make moves.")
         return self._call(name, player, moves[name].decode_arguments_untrusted(arguments), moves[name])
 
+    def _lobby_move(self, player: Player, move: Method, arguments: bytes) -> Plain | None:
+        if self._room.phase == "playing" and not move.during_match:
+            raise InvalidMove("The match has already started.")
+        player = self._room.as_current(player, self._game)
+        value = self._call(move.name, player, move.decode_arguments_untrusted(arguments), move)
+        self._attempt(self._start_if_ready)  # `setup` may have refused the earlier choices
+        return value
+
     def _lobby_command(self, command: Any, player: Player) -> int | None:
         room = self._room
         match command:
+            case ["watch", bool(is_watching)]:
+                self._set_watching(player, is_watching)
+                self._attempt(self._start_if_ready)
+                return None
             case ["list" | "start"] | ["add bot" | "remove bot" | "ban", _] if not player.is_owner:
                 raise InvalidMove("Only the room's owner can do that.")
             case ["list"]:
@@ -149,6 +206,19 @@ class Referee:
         self._enter(Player(NO_SEAT, name[:64], b"bot r%d" % room.revision, is_bot=True))
         self._fill_seats()
 
+    # --- spectators ---
+
+    def _admit(self, newcomer: Player, plays: bool) -> None:
+        if self._room.find(newcomer.id) is None:
+            self._enter(newcomer)
+            self._set_watching(newcomer, not plays)
+
+    def _set_watching(self, player: Player, is_watching: bool) -> None:
+        if is_watching != (player.id in self._room.watchers):
+            change = self._room.with_watcher if is_watching else self._room.without_watcher
+            self._room = change(player, self._game)
+        self._fill_seats()
+
     # --- matches ---
 
     def _start_if_ready(self) -> None:
@@ -169,7 +239,11 @@ class Referee:
 
     def _fire_timers(self) -> None:
         for _ in range(FIRINGS_MAX):
-            if not self._room.timers or (due := self._room.timers[0]).deadline > self._time:
+            if (
+                not self._room.timers
+                or (due := self._room.timers[0]).deadline > self._time
+                or self._has_many_events()
+            ):
                 return
             self._room = replace(self._room, timers=self._room.timers[1:])
             if (arguments := self._schema.timer_arguments(due)) is not None:
@@ -193,11 +267,7 @@ class Referee:
             elif known is not None and known.is_connected != is_connected:
                 self._set_presence(replace(known, is_connected=is_connected))
         self._fill_seats()
-        updated = self._room
-        try:
-            self._start_if_ready()
-        except InvalidMove:  # `setup` failed, which must not undo the changes above
-            self._room = updated
+        self._attempt(self._start_if_ready)  # if `setup` fails, that must not undo the changes above
 
     def _enter(self, player: Player) -> None:
         """Put a person or a bot at the end of the spectators."""
@@ -217,7 +287,7 @@ class Referee:
 
     def _fill_seats(self) -> None:
         for spectator in self._room.spectators:
-            is_waiting = spectator.is_connected and spectator.id not in self._room.refusals
+            is_waiting = self._room.is_available(spectator) and spectator.id not in self._room.refusals
             if is_waiting and (room := self._room.with_seat_for(spectator, self._game)) is not None:
                 self._take_seat(spectator.id, room)
 
@@ -258,15 +328,16 @@ class Referee:
         """
         schema, room = self._schema, replace(self._room, time=self._time if time is None else time)
         ctx = CallContext(schema, room, self._random, player)
+        is_lobby_move = move is not None and move.is_lobby_move
         try:
             if name == "setup":
                 state, value = self._game.setup(ctx), None
                 schema.check_declared(state)
             else:
-                state = schema.load(room)
+                state = ctx.lobby if is_lobby_move else schema.load(room)
                 value = getattr(self._game, name)(state, ctx, **arguments)
             result = move.dump_result(value) if move else None
-            self._room = schema.store(ctx.room, state)
+            self._room = ctx.finish() if is_lobby_move else schema.store(ctx.finish(), state)
         except (InvalidMove, MemoryError):  # a MemoryError is this computer's fault, and not the move's
             raise
         except Exception as error:

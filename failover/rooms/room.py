@@ -6,59 +6,40 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from functools import cached_property
+from types import GenericAlias
 from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
 from failover import Member
 from failover.rooms.context import RESULT
 from failover.rooms.conversion import Mismatch
-from failover.rooms.events import RoomClosed, RoomEvent, StateChanged, changes
-from failover.rooms.game import Arguments, GameContext, InvalidMove, Player, Result
+from failover.rooms.events import RoomClosed, RoomEvent
+from failover.rooms.frame import Frame, Reader
+from failover.rooms.game import NO_SEAT, Arguments, GameContext, InvalidMove, Live, Lobby, Player, Result
 from failover.rooms.host import TICK_S
-from failover.rooms.link import EVENTS_MAX, Call, Link
+from failover.rooms.link import Call, Link
 from failover.rooms.reply import Reply
 from failover.rooms.schema import Schema
-from failover.rooms.state import NO_SEAT, RoomState
 
 View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
 
 
-@dataclass(frozen=True)
-class Frame:
-    """A room's state as one player sees it."""
-
-    schema: Schema
-    room: RoomState
-    me: Player | None
-
-    @cached_property
-    def view(self) -> Any:
-        """The result of `Game.view` or `Game.spectator_view`, or None before the first match."""
-        if not self.room.match:
-            return None
-        game, state = self.schema.game, self.schema.load(self.room)
-        if self.me is None or self.me.seat == NO_SEAT:
-            return game.spectator_view(state)
-        return game.view(state, self.me)
-
-
-class Room(Generic[View]):
+class Room(Generic[View, Lobby, Live]):
     """This player's connection to a room. `create_room`, `join_room`, `resume_room` and `open_room` return one.
 
-    Call `poll` once per frame. It returns the new events, and updates `view`, `phase`, `players` and `result`,
-    which do not change in between. No method blocks, except `close`, `leave`, and `poll` with a timeout. Any
-    thread may send moves.
+    Call `poll` once per frame. It returns the new events, and updates `view`, `lobby`, `phase`, `players` and
+    `result`, which do not change in between. No method blocks, except `close`, `leave`, and `poll` with a timeout.
+    Any thread may send moves.
+
+    In annotations, write `Room[YourView]`, `Room[YourView, YourLobby]` or `Room[YourView, YourLobby, YourLive]`.
     """
+
+    __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]  # accepts fewer than three types
 
     def __init__(self, schema: Schema, link: Link, close: Callable[[bool], None]) -> None:
         self._schema, self._link, self._close = schema, link, close
         self._lock = threading.Lock()
-        self._frame = Frame(schema, RoomState(), None)
-        self._run = 0
-        self._events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
-        self._has_changed = False
+        self._reader = Reader(schema, link.inbox)
         self._unread: deque[RoomEvent] = deque()
         """The events that `events` has polled but not yet yielded."""
         self._refresh()
@@ -90,6 +71,25 @@ class Room(Generic[View]):
         return view
 
     @property
+    def lobby(self) -> Lobby:
+        """A copy of the state that outlasts matches, or None if the game has no `Game.lobby_type`."""
+        lobby: Lobby = self._frame.lobby
+        return lobby
+
+    @property
+    def live(self) -> dict[int, Live]:
+        """The latest value that each connected player has passed to `publish`, by seat, including this one's.
+
+        A player who has published nothing is missing. The values change without `poll`, and cause no event.
+        """
+        return self._frame.decode_live(self._link.live.latest(self._link.id))
+
+    @property
+    def match(self) -> int:
+        """The number of the current or latest match: 1 for the first, and 0 before that."""
+        return self._frame.room.match
+
+    @property
     def phase(self) -> Literal["lobby", "playing", "over", "connecting"]:
         """The phase: "lobby" before the first match, and then "playing" or "over".
 
@@ -113,13 +113,21 @@ class Room(Generic[View]):
 
         Show this between matches, when `players` still lists those of the last match, to which `view` refers.
         """
-        lineup = self._frame.room.lineup(self._schema.game)
-        return tuple(replace(each, seat=seat) for seat, each in enumerate(lineup))
+        return self._frame.room.next_players(self._schema.game)
 
     @property
     def spectators(self) -> tuple[str, ...]:
-        """The names of those who are connected but not in `players`. They get any free seats in the next match."""
-        return tuple(each.name for each in self._frame.room.spectators if each.is_connected)
+        """The names of those who are connected but not in `players`.
+
+        They get any free seats in the next match, unless they have chosen to `watch`.
+        """
+        return self._frame.spectators
+
+    @property
+    def player(self) -> Player:
+        """This player, as in `players` during a match and in `lineup` at other times, or else as a spectator."""
+        frame, link = self._frame, self._link
+        return frame.room.as_current(frame.me or Player(NO_SEAT, link.name, link.id), self._schema.game)
 
     @property
     def seat(self) -> int | None:
@@ -188,6 +196,15 @@ class Room(Generic[View]):
         """A long invitation to paste into a chat. It works from any network that can reach one of the players."""
         return self._link.ticket
 
+    @property
+    def reach(self) -> Literal["internet", "lan", "nowhere"]:
+        """Where `code` works, as far as this computer can tell. Show it next to the code.
+
+        It is "internet" while this computer is connected to the room's relay, and otherwise "lan". It is "nowhere"
+        while the room has no code or is closed. `ReachChanged` reports why the relay is unavailable.
+        """
+        return "nowhere" if self._link.is_closed else self._link.reach
+
     def time_left(
         self,
         method: Callable[Concatenate[Any, Any, GameContext, Arguments], None],
@@ -202,7 +219,7 @@ class Room(Generic[View]):
             return None
         room, arrived_at, _ = latest
         now = room.time + min(self._link.clock() - arrived_at, 1.5 * TICK_S)  # the clock stops without a host
-        return next((max(0.0, t.deadline - now) for t in room.timers if (t.name, t.arguments) == key), None)
+        return room.time_left(*key, now)
 
     # --- acting ---
 
@@ -215,7 +232,8 @@ class Room(Generic[View]):
     ) -> Reply[Result]:
         """Send a move: `room.send(Cards.play, card=7)`. Returns at once, with a future for the return value.
 
-        A player's moves are applied in order, each exactly once, even if the host changes. A move that is invalid,
+        A player's moves are applied in order, each exactly once, even if the host changes. Moves that are waiting
+        are sent together, so a slow link does not limit their rate. A move that is invalid,
         has arguments of the wrong type, or is larger than 60,000 bytes causes a `MoveRejected` event.
 
         A move belongs to the match that `view` shows, or to the one that this player has since asked for with
@@ -228,6 +246,17 @@ class Room(Generic[View]):
             return self._rejected(move.name, str(error))
         return self._send(move.name, ["move", self._frame.room.match, move.name, arguments], move.result.load)
 
+    def publish(self, value: Live) -> None:
+        """Replace this player's value in everyone's `live`, such as a position. Call it as often as every frame.
+
+        The value goes straight to the other computers, even during a host migration. It is not saved, the rules
+        never see it, and the others may skip values, but they end up with the latest one.
+
+        Raises:
+            UsageError: The value does not match `Game.live_type`, or takes more than 500 bytes.
+        """
+        self._link.live.publish(self._schema.live.encode(value))
+
     def ready(self, is_ready: bool = True) -> Reply[None]:
         """Mark this player as ready for the next match. After a match, this asks for a rematch.
 
@@ -239,6 +268,17 @@ class Room(Generic[View]):
     def start(self) -> Reply[None]:
         """Start the next match without waiting for everyone to be ready. Only the owner can do this."""
         return self._send("start", ["start"])
+
+    def watch(self) -> Reply[None]:
+        """Give up the seat between matches, and stay as a spectator who gets none until `take_seat`.
+
+        This needs one of the `Game.max_spectators` places. To enter a room that way, pass `plays=False`.
+        """
+        return self._send("watch", ["watch", True])
+
+    def take_seat(self) -> Reply[None]:
+        """Take a free seat after `watch`. During a match, this needs `Game.join_in_progress`."""
+        return self._send("take_seat", ["watch", False])
 
     def add_bot(self, name: str = "Bot") -> Reply[None]:
         """Give a free seat to a bot; see `Game.run_on_host`. Only the owner can do this, between matches."""
@@ -308,8 +348,9 @@ class Room(Generic[View]):
     def close(self) -> None:
         """Send any pending moves and disconnect. A `with` block does this for you.
 
-        During a match, the player keeps the seat, and can return with `join_room` or `resume_room`. At any other
-        time, the player leaves the room, as with `leave`.
+        During a match, the player keeps the seat, and can return with `join_room` or `resume_room`. If the game
+        has a `Game.lobby_type`, that also holds after a match, so that a series can continue on another day. In
+        any other case, the player leaves the room, as with `leave`.
         """
         self._close(False)
 
@@ -329,6 +370,10 @@ class Room(Generic[View]):
 
     # --- internals ---
 
+    @property
+    def _frame(self) -> Frame:
+        return self._reader.frame
+
     def _send(
         self, name: str, command: list[object], load: Callable[[object], object] = lambda _: None
     ) -> Reply[Any]:
@@ -343,14 +388,9 @@ class Room(Generic[View]):
 
     def _refresh(self) -> None:
         """Advance to the latest state, and queue the events that lead to it."""
-        link = self._link
         with self._lock:
-            latest, shown = link.latest, self._frame.room
-            if latest is not None and (latest[0].revision, latest[2]) != (shown.revision, self._run):
-                self._run = latest[2]
-                self._events.extend(changes(shown, latest[0], link.id))
-                self._frame = Frame(self._schema, latest[0], latest[0].find(link.id))
-                self._has_changed = True
+            if (latest := self._link.latest) is not None:
+                self._reader.advance(latest[0], self._link.id, latest[2])
 
     def _take_events(self) -> list[RoomEvent]:
         queued = self._link.events
@@ -358,13 +398,9 @@ class Room(Generic[View]):
             notices = [queued.popleft() for _ in range(len(queued))]
         self._refresh()
         with self._lock:
-            events = [*self._events, *notices]
-            if self._has_changed:
-                is_last = bool(notices) and isinstance(notices[-1], RoomClosed)
-                events.insert(len(events) - is_last, StateChanged())
-            self._events.clear()
-            self._has_changed = False
-        return events
+            events, state_changed = self._reader.take()
+        last = len(notices) - (bool(notices) and isinstance(notices[-1], RoomClosed))
+        return [*events, *notices[:last], *state_changed, *notices[last:]]
 
 
 class _Events:

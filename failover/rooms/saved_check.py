@@ -9,7 +9,7 @@ from pathlib import Path
 from failover import StorageFailed, WrongVersion
 from failover.node.recovery.replay import replay_storage
 from failover.rooms import saved
-from failover.rooms.machine import PROTOCOL_VERSION, RoomMachine
+from failover.rooms.machine import CHANGES_VERSION, RoomMachine
 from failover.rooms.migration import check_readable
 from failover.rooms.schema import Schema
 
@@ -23,9 +23,9 @@ def check_saved(schema: Schema, path: Path, ticket: str | None = None) -> None:
     version = replay_storage(machine, path, ticket) if path.exists() else None
     if version is None:
         return
-    is_replayed = machine.room.is_legacy and (version < PROTOCOL_VERSION or machine.room.match > 0)
+    is_replayed = machine.room.is_legacy and (version < CHANGES_VERSION or machine.room.match > 0)
     if is_replayed:
-        if version >= PROTOCOL_VERSION:  # the members have agreed on protocol 2, but not yet converted the room
+        if version >= CHANGES_VERSION:  # the members have agreed on protocol 2, but not yet converted the room
             summary = saved.read_summary(path)
             version = summary.version if summary else schema.game.version
         if version != schema.game.version:

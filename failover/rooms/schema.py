@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 from failover import UsageError
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
 from failover.rooms.encoder import CachingEncoder
-from failover.rooms.game import ROLE, Game
+from failover.rooms.game import DURING_MATCH, ROLE, Game
 from failover.rooms.state import RoomState, Timer
 
 log = logging.getLogger("failover")
@@ -24,9 +24,13 @@ PAYLOAD_MAX = 60_000
 """The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""
 STATE_MAX = 10_000_000
 """The size limit, in bytes, for the encoded state."""
+LOBBY_MAX = 1_000_000
+LIVE_MAX = 500
+"""The size limit for a live value, which keeps eight players at 60 Hz near the rate limit of their messages."""
 PEOPLE_MAX = 28
 GAME_VERSION_MAX = 65_000
 """The cluster versions above this number identify room protocols."""
+_LOBBY_NEEDED = "the game must set lobby_type to a dataclass whose fields all have defaults"
 _HOOKS = ("setup", "view", "spectator_view", "on_join", "on_disconnect", "on_reconnect", "on_leave")
 
 
@@ -35,6 +39,8 @@ class Method:
 
     def __init__(self, name: str, function: Callable[..., Any], is_legacy: bool) -> None:
         self.name = name
+        self.is_lobby_move = hasattr(function, DURING_MATCH)
+        self.during_match: bool = getattr(function, DURING_MATCH, True)
         parameters = list(inspect.signature(function).parameters.values())
         is_named = (each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters[3:])
         if len(parameters) < 3 or not all(is_named) or inspect.iscoroutinefunction(function):
@@ -86,6 +92,27 @@ class Method:
         return plain
 
 
+class Message:
+    """Converts events or live values. Unlike the state, each is sent whole, and decoded by its recipients."""
+
+    def __init__(self, kind: type[Game[Any]], attribute: str, name: str, size_max: int) -> None:
+        self._converter = Converter(getattr(kind, attribute), name)
+        self._name, self._size_max = name, size_max
+        self._hint = f"; set {kind.__name__}.{attribute}" if getattr(kind, attribute) is Any else ""
+
+    def encode(self, value: object) -> bytes:
+        """Check and encode a value. Raises Mismatch, which names the field."""
+        try:
+            plain = self._converter.dump(value)
+        except Mismatch as error:
+            raise Mismatch(error.problem + self._hint * ("annotation" in error.problem), error.path) from None
+        return _encode_within(plain, self._name, self._size_max)
+
+    def decode_untrusted(self, data: bytes) -> Any:
+        """Decode a value, whose sender may have edited the rules. Raises Mismatch or MalformedBytes."""
+        return self._converter.load(decode_untrusted(data))
+
+
 class Schema:
     """Everything that a room needs to know about a game. Use `schema_of` to get one."""
 
@@ -95,7 +122,9 @@ class Schema:
         self.game = kind()
         self._state_type = _state_type(kind)
         self.state = Converter(self._state_type, "state", is_legacy=is_legacy)
-        self.has_migrate = kind.migrate is not Game.migrate and not hasattr(kind.migrate, ROLE)
+        self.lobby = None if kind.lobby_type is None else Converter(kind.lobby_type, "lobby")
+        self.event = Message(kind, "event_type", "event", PAYLOAD_MAX)
+        self.live = Message(kind, "live_type", "live", LIVE_MAX)
         self._last: tuple[bytes, Plain] = b"", Plain(None)
         """The state that was last stored or loaded, in both forms, which spares the host decoding it."""
         self._spares: dict[tuple[int, str], tuple[bytes, Any]] = {}
@@ -106,6 +135,15 @@ class Schema:
         for name, function in inspect.getmembers(kind, inspect.isfunction):
             if hasattr(function, ROLE):
                 self.methods[getattr(function, ROLE)][name] = Method(name, function, is_legacy)
+            if hasattr(function, DURING_MATCH) and self.lobby is None:
+                raise UsageError(f"{self.qualified(name)} is a lobby move, so {_LOBBY_NEEDED}")
+        if self.lobby is not None:
+            self.store_lobby(RoomState(), _new_lobby(kind))
+
+    def overrides(self, name: str) -> bool:
+        """Return whether the game defines one of `Game`'s optional methods. A move of that name does not count."""
+        method = getattr(type(self.game), name)
+        return method is not getattr(Game, name) and not hasattr(method, ROLE)
 
     @functools.cached_property
     def legacy(self) -> Schema:
@@ -124,11 +162,21 @@ class Schema:
             return spare[1]
         if (last := self._last)[0] != room.game:
             last = self._last = room.game, decode_untrusted(room.game)
-        if room.shape == self.state.shape:
-            return self.state.copy(last[1])
-        with suppress(Mismatch):
-            return self.state.load(last[1])
-        return self.state.adapt(thaw(last[1]), on_drop)
+        return _restore(self.state, last[1], room.shape, on_drop)
+
+    def load_lobby(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
+        """Return a copy of the lobby, like `load`. Raises UsageError if the game has none."""
+        if self.lobby is None:
+            raise UsageError(f"to use ctx.lobby, {_LOBBY_NEEDED}")
+        if not room.lobby:
+            return _new_lobby(type(self.game))
+        return _restore(self.lobby, decode_untrusted(room.lobby), room.lobby_shape, on_drop)
+
+    def store_lobby(self, room: RoomState, lobby: object) -> RoomState:
+        """Return the room with a new lobby. Raises Mismatch if that cannot be stored."""
+        assert self.lobby is not None
+        data = _encode_within(self.lobby.dump(lobby, self._report_shared), "lobby", LOBBY_MAX)
+        return dataclasses.replace(room, lobby=data, lobby_shape=self.lobby.shape)
 
     def prepare(self, room: RoomState) -> None:
         """Make the copy for the next `load` of this state now, while the host is waiting for the disk anyway."""
@@ -213,6 +261,40 @@ def _state_type(kind: type[Game[Any]]) -> Any:
             if typing.get_origin(base) is Game and not isinstance(state := typing.get_args(base)[0], TypeVar):
                 return state
     return type_hints(kind.setup).get("return", Any)
+
+
+def _new_lobby(kind: type[Game[Any]]) -> Any:
+    try:
+        return kind.lobby_type()
+    except TypeError as error:
+        raise UsageError(f"cannot create the lobby of {kind.__name__} ({error}); {_LOBBY_NEEDED}") from None
+
+
+def _restore(converter: Converter, plain: Plain, shape: str, on_drop: Callable[[str], None]) -> Any:
+    """Build a value from stored data, which was written under the annotations with this shape."""
+    if shape == converter.shape:
+        return converter.copy(plain)
+    with suppress(Mismatch):
+        return converter.load(plain)
+    return converter.adapt(thaw(plain), on_drop)
+
+
+def _encode_within(plain: Any, name: str, limit: int) -> bytes:
+    """Encode plain data. If it is too large, raise Mismatch for the field that holds most of it."""
+    if len(data := encode(plain)) <= limit:
+        return data
+    while True:
+        match plain:
+            case (int(), dict() as fields):  # an alternative of a union
+                plain = fields
+            case dict() if plain and all(type(key) is str for key in plain):
+                size, key = max((len(encode(item)), key) for key, item in plain.items())
+                if 2 * size < len(data):
+                    break
+                plain, name = plain[key], f"{name}.{key:.40}"
+            case _:
+                break
+    raise _too_large(name, len(data), limit)
 
 
 def _too_large(name: str, size: int, limit: int = PAYLOAD_MAX) -> Mismatch:

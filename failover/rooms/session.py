@@ -18,9 +18,9 @@ from failover import BadTicket, Member, StorageInUse, Superseded
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms import codes, log_filter, saved
 from failover.rooms.host import serve
-from failover.rooms.invitation import keep_invitation
+from failover.rooms.invitation import keep_invitation, report_reach
 from failover.rooms.link import Call, Link
-from failover.rooms.machine import PROTOCOL_VERSION, RoomMachine, RoomView, version_refusal
+from failover.rooms.machine import CHANGES_VERSION, PROTOCOL_VERSION, RoomMachine, RoomView, version_refusal
 from failover.rooms.reply import Reply
 from failover.rooms.saved import SavedRoom, Summary
 from failover.rooms.saved_check import check_saved
@@ -73,6 +73,11 @@ class Session:
         self._target = codes.cleaned(target) if isinstance(target, str) else target
         self._name = target.name if isinstance(target, SavedRoom) else name
         self._options = {**options, "settings": with_survivor(options.get("settings") or default_settings())}
+        self._plays = bool(self._options.pop("plays", True))
+        if not self._plays and not schema.game.max_spectators:
+            raise failover.UsageError(
+                f"plays=False needs a place for a spectator; set {schema.qualified('max_spectators')}"
+            )
         self._surroundings = options.get("surroundings") or failover.Surroundings()
         self._path: Path | None = None
         self._summary: Summary | None = None
@@ -82,7 +87,7 @@ class Session:
         self._has_looked_up = False
         self._closing = trio.Event()
         self._is_leaving = self._has_left = False
-        self.link = Link(schema, self._surroundings.clock)
+        self.link = Link(schema, self._surroundings.clock, self._name, self._plays)
 
     def request_close(self, is_leaving: bool) -> None:
         """Start closing the room. Any thread may call this."""
@@ -112,7 +117,7 @@ class Session:
         await link.wait_until(lambda: link.latest or link.paused)
         if self._has_left and link.latest is None and isinstance(self._target, str):
             # The saved room has just learned that its player left or was kicked, so join as a new player.
-            link = self.link = Link(self._schema, self._surroundings.clock)
+            link = self.link = Link(self._schema, self._surroundings.clock, self._name, self._plays)
             self._has_left = False
             try:
                 await nursery.start(self._run, nursery)
@@ -226,7 +231,7 @@ class Session:
             async with AsyncExitStack() as attempt:
                 member = await self._open(attempt, path, ticket=ticket, create=ticket is None)
                 # A host with failover 0.2.0 takes the range of protocols for a range of game versions.
-                if 0 < (theirs := member.status().version) < PROTOCOL_VERSION and theirs != version:
+                if 0 < (theirs := member.status().version) < CHANGES_VERSION and theirs != version:
                     await _leave(member)
                     raise failover.NotAdmitted(version_refusal(theirs, version))
                 stack.push_async_exit(attempt.pop_all())
@@ -303,6 +308,7 @@ class Session:
             nursery.start_soon(self._keep_summary)
             nursery.start_soon(_report_disk_errors, member)
             nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
+            nursery.start_soon(report_reach, member, self.link)
             nursery.start_soon(run_link)
             await self._closing.wait()
             with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
@@ -333,11 +339,22 @@ class Session:
         return None
 
     def _should_leave(self) -> bool:
-        """Return whether to ask the others for a departure. A player who closes during a match keeps the seat."""
+        """Return whether to ask the others for a departure.
+
+        A player who closes the room keeps the seat if there is something to resume: a running match, or a lobby
+        that holds the results of earlier ones.
+        """
+        if isinstance(self.link.misfit, failover.NotAdmitted):
+            return True
         if self.link.paused or self.link.latest is None or self.link.misfit:
             return False
         room = self.link.latest[0]
-        return self._is_leaving or room.phase != "playing" or room.find(self.link.id) not in room.players
+        can_resume = room.phase == "playing" or (room.phase == "over" and self._schema.lobby is not None)
+        return (
+            self._is_leaving
+            or not can_resume
+            or room.find(self.link.id) not in room.seat_holders(self._schema.game)
+        )
 
     async def _keep_summary(self) -> NoReturn:
         link, saved_for = self.link, None

@@ -11,10 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from failover.rooms.conversion import Converter, Plain, encode
-from failover.rooms.game import Game, Player
-
-NO_SEAT = -1
-"""The seat number of a spectator. It never reaches the game's code."""
+from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player
 
 
 @dataclass(frozen=True)
@@ -27,10 +24,24 @@ class Timer:
 
 
 @dataclass(frozen=True)
+class Emitted:
+    """An event from `ctx.emit`."""
+
+    number: int
+    """Counts the room's events, from 1."""
+    stage: int
+    """The `RoomState.stage` in which the method was called, which orders the event among the phase changes."""
+    to: tuple[bytes, ...] | None
+    """The ids of the recipients, or None for everyone."""
+    value: bytes
+
+
+@dataclass(frozen=True)
 class RoomState:
     """An immutable value that holds everything about a room, so any thread can read it.
 
-    Saved rooms store this class, `Player` and `Timer` by field name. Changing their fields needs a new protocol.
+    Saved rooms store this class, `Player`, `Timer` and `Emitted` by field name. Changing their fields needs a new
+    protocol.
     """
 
     phase: Literal["lobby", "playing", "over"] = "lobby"
@@ -58,6 +69,19 @@ class RoomState:
     """Why `Game.on_join` gave these spectators no seat in this match, by id."""
     banned: tuple[str, ...] = ()
     """The names of the people who were kicked from a listed room."""
+    watchers: tuple[bytes, ...] = ()
+    """The ids of the people who do not want a seat. After a match, they can still be in `players`."""
+    lobby: bytes = b""
+    """The encoded instance of `Game.lobby_type`, if the game has one."""
+    lobby_shape: str = ""
+    event_count: int = 0
+    events: tuple[Emitted, ...] = ()
+    """The events of the latest change, which thus reach the members as a part of it. See `EventLog`."""
+
+    @property
+    def stage(self) -> int:
+        """A number that increases whenever a match starts or ends. It is even during a match."""
+        return 2 * self.match + (self.phase != "playing")
 
     @property
     def is_legacy(self) -> bool:
@@ -83,6 +107,7 @@ class RoomState:
             self,
             players=tuple(replace(each, seat=seat, is_owner=each is owner) for seat, each in enumerate(players)),
             spectators=tuple(replace(each, seat=NO_SEAT, is_owner=each is owner) for each in spectators),
+            watchers=tuple(each.id for each in people if each.id in self.watchers),
         )
 
     def updated(self, player: Player) -> RoomState:
@@ -117,14 +142,36 @@ class RoomState:
             players[(own or vacated)[0].seat] = player
         return self.seated(players, (each for each in self.spectators if each.id != player.id))
 
+    def with_watcher(self, player: Player, game: Game[Any]) -> RoomState:
+        """Return the room after a person has chosen to watch. Raises InvalidMove if that is not possible."""
+        if self.phase == "playing" and player.seat != NO_SEAT:
+            raise InvalidMove("The match has already started.")
+        if sum(each.is_connected and each.id in self.watchers for each in self.people) >= game.max_spectators:
+            raise InvalidMove("There is no place for another spectator.")
+        room, player = replace(self, watchers=(*self.watchers, player.id)), replace(player, is_ready=False)
+        if self.phase == "lobby" and player.seat != NO_SEAT:
+            return room.seated((each for each in room.players if each.id != player.id), (*room.spectators, player))
+        return room.updated(player)
+
+    def without_watcher(self, player: Player, game: Game[Any]) -> RoomState:
+        """Return the room after a watcher has asked for a seat. Raises InvalidMove if none is free."""
+        is_playing = self.phase == "playing"
+        if not (self.free_seats(game) if is_playing else game.max_players - len(self.lineup(game))):
+            raise InvalidMove("There is no free seat.")
+        return replace(self, watchers=tuple(each for each in self.watchers if each != player.id))
+
+    def is_available(self, player: Player) -> bool:
+        """Return whether a person or a bot is connected and wants a seat."""
+        return player.is_connected and player.id not in self.watchers
+
     def seat_holders(self, game: Game[Any]) -> list[Player]:
         """Return the people and bots who have a seat.
 
         A player keeps a seat while disconnected, until the next match starts. After a match, the free seats belong
         to the connected spectators. A disconnected spectator may never return, and therefore holds nothing.
         """
-        players = [each for each in self.players if not each.has_left]
-        waiting = [each for each in self.spectators if each.is_connected and self.phase == "over"]
+        players = [each for each in self.players if not each.has_left and each.id not in self.watchers]
+        waiting = [each for each in self.spectators if self.is_available(each) and self.phase == "over"]
         return players + waiting[: max(0, game.max_players - len(players))]
 
     def free_seats(self, game: Game[Any]) -> int:
@@ -135,12 +182,30 @@ class RoomState:
 
     def lineup(self, game: Game[Any]) -> list[Player]:
         """Return who would play if a match started now. Spectators replace the disconnected seat holders."""
-        return [each for each in (*self.players, *self.spectators) if each.is_connected][: game.max_players]
+        return list(filter(self.is_available, (*self.players, *self.spectators)))[: game.max_players]
+
+    def next_players(self, game: Game[Any]) -> tuple[Player, ...]:
+        """Return the `lineup`, with the seats that it would get."""
+        return tuple(replace(each, seat=seat) for seat, each in enumerate(self.lineup(game)))
+
+    def current_players(self, game: Game[Any]) -> tuple[Player, ...]:
+        """Return the players of the running match, or else those of the next one."""
+        return self.players if self.phase == "playing" else self.next_players(game)
+
+    def as_current(self, player: Player, game: Game[Any]) -> Player:
+        """Return a person as in `current_players`, or else as a spectator."""
+        same = (each for each in self.current_players(game) if each.id == player.id and not each.has_left)
+        return next(same, None) or replace(player, seat=NO_SEAT)
+
+    def time_left(self, name: str, arguments: bytes, now: float) -> float | None:
+        """Return the seconds from `now` until a timer fires, or None if it is not running."""
+        same = (each for each in self.timers if (each.name, each.arguments) == (name, arguments))
+        return next((max(0.0, each.deadline - now) for each in same), None)
 
     def capacity(self, game: Game[Any]) -> int:
         """Return how many people the room can hold right now."""
         holders = self.seat_holders(game)
-        watching = sum(each.is_connected and each not in holders for each in self.spectators)
+        watching = sum(each.is_connected and each not in holders for each in self.people)
         return len(self.people) + max(0, self.free_seats(game) + game.max_spectators - watching)
 
 

@@ -25,15 +25,17 @@ from failover.testing.simulation.world import Program
 ACT_EVERY_S = (0.1, 0.5)
 GATHER_S = 2.0
 """How long the players wait for a full lobby before they are ready, so that the first match includes everyone."""
+READY_CHANCE = 0.3
+"""The probability that a player gets ready after a call of `lobby`, so that most players make several choices."""
+
+Act = Callable[[Room[Any], random.Random], object]
 
 
 class SimulatedRoom:
     """Runs a room on each simulated computer. The players get ready for every match, and then call `play`."""
 
-    def __init__(
-        self, game: type[Game[Any]], play: Callable[[Room[Any], random.Random], object] | None, members: int
-    ) -> None:
-        self._schema, self._play = schema_of(game), play
+    def __init__(self, game: type[Game[Any]], play: Act | None, members: int, lobby: Act | None = None) -> None:
+        self._schema, self._play, self._lobby = schema_of(game), play, lobby
         self._bugs: list[tuple[str, Exception]] = []
         self.members = min(max(members, game.min_players), game.max_players + game.max_spectators)
         """The requested number of members, adjusted to the game's limits."""
@@ -95,7 +97,13 @@ class SimulatedRoom:
                 await trio.sleep(rng.uniform(*ACT_EVERY_S))
                 self._raise_bug()
                 room._refresh()  # unlike `poll`, this leaves the events for `play`
+                if room.phase == "playing" and room.seat is not None:
+                    if self._play is not None:
+                        self._play(room, rng)
+                    continue
+                if self._lobby is not None and room.phase != "connecting":
+                    self._lobby(room, rng)
+                    if rng.random() > READY_CHANCE:
+                        continue
                 if room.phase in ("lobby", "over") and (ready is None or ready.done()):
                     ready = room.ready()
-                elif room.phase == "playing" and room.seat is not None and self._play is not None:
-                    self._play(room, rng)

@@ -63,6 +63,7 @@ def simulate(
     *,
     serve: Serve | None = None,
     play: Play | Callable[[Room[Any], Random], None] | None = None,
+    lobby: Callable[[Room[Any], Random], None] | None = None,
     check: Callable[[Any], None] | None = None,
     members: int = 3,
     witness: bool = False,
@@ -102,6 +103,8 @@ def simulate(
         serve: The server function, which runs on the host. If None, the host proposes every request as it arrives.
         play: An async function that simulates one player. It receives the `Member` and a `random.Random`, and is
             cancelled when the process exits. If it raises any exception other than `Closed`, the run fails.
+        lobby: For a `Game`, a function like `play` that is called whenever the player is not in a match: before
+            and between matches, and while watching one. Use it for lobby moves.
         check: Called with the state machine of each healthy member at the end of a run. It should raise an
             exception if the state is wrong.
         members: The initial number of members.
@@ -126,10 +129,14 @@ def simulate(
     """
     room = None
     if isinstance(machine, type) and issubclass(machine, Game):
-        if serve is not None or iscoroutinefunction(play):
-            raise UsageError("to simulate a Game, omit `serve`, and make `play` a plain function, without async")
-        room = SimulatedRoom(machine, cast(Any, play), members)
+        if serve is not None or iscoroutinefunction(play) or iscoroutinefunction(lobby):
+            raise UsageError(
+                "to simulate a Game, omit `serve`, and make `play` and `lobby` plain functions, without async"
+            )
+        room = SimulatedRoom(machine, cast(Any, play), members, lobby)
         program, members = room.program(settings or Settings()), room.members
+    elif lobby is not None:
+        raise UsageError("`lobby` works only with a Game")
     else:
         program = Program(
             machine=cast(Any, machine), serve=serve, play=cast(Play | None, play), settings=settings or Settings()
@@ -157,7 +164,7 @@ def simulate(
             with room.seeded(seed) if room else nullcontext():
                 return trial.run()
         except Exception as error:
-            options: dict[str, object] = {"serve": serve, "play": play, "check": check}
+            options: dict[str, object] = {"serve": serve, "play": play, "lobby": lobby, "check": check}
             options["witness"] = witness or None
             options["settings"] = settings and _Named("settings")
             options["faults"] = faults and _Named("faults")

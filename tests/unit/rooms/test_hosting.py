@@ -62,10 +62,11 @@ async def test_moves_and_timers_take_effect_once_although_proposals_are_refused(
         return propose(host, command, answering)
 
     monkeypatch.setattr(failover.Host, "propose", overloaded)
-    texts = [rng.randbytes(5).hex() for _ in range(10)]
+    texts = [rng.randbytes(5).hex() for _ in range(40)]
     for text in texts:
         ben.room.send(Diary.write, text)
         last = cyn.room.send(Diary.set_alarm, 0.01, text)
+        await trio.sleep(0.04)  # so that the requests hold both single moves and batches
     await last
     await trio.sleep(5)
     assert len(refused) > 10
@@ -87,8 +88,11 @@ async def test_the_changes_that_build_on_a_skipped_entry_are_made_again(party, m
         for _ in range(8):  # with several in flight, one arrives while the removal is being committed
             nursery.start_soon(spam, cyn.room._link._member)
             await trio.sleep(DELAY_S / 2)
-        last = [ben.room.send(Diary.write, str(number)) for number in range(40)][-1]
-        await ada.room.kick("Cyn")
+        kicked = ada.room.kick("Cyn")
+        for number in range(40):
+            last = ben.room.send(Diary.write, str(number))
+            await trio.sleep(DELAY_S)
+        await kicked
         await last
     assert NOT_APPLIED in replies
     assert [line for line in moves(ben) if "Ben" in line] == [f"Ben: {number}" for number in range(40)]
