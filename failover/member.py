@@ -202,6 +202,7 @@ class Member(Generic[View]):
         The message may be lost, duplicated or reordered. However, messages are never reordered across a host
         migration. Once a member knows of a new host, it discards any message that was sent under an earlier host.
         It also discards messages that were sent under a host that it does not know of yet.
+        `Settings.unreliable_across_hosts` turns this off.
 
         The message is dropped if there is no host, or if there is no connection to the recipient yet. It is also
         dropped if sending it would exceed the rate limit `Settings.unreliable_peer_bytes_per_s`. Drops are counted

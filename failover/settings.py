@@ -89,6 +89,12 @@ class Settings:
 
     Keep it at or below half of the slowest player's upload bandwidth, because a saturated link delays heartbeats.
     """
+    unreliable_across_hosts: bool = False
+    """Whether to accept an unreliable message from a member that knows of another host than this member does.
+
+    Messages between members then keep arriving throughout a host migration, but may be reordered across it.
+    Messages to and from the server function are not affected. Rooms always turn this on.
+    """
 
     rejoins: bool = True
     """Whether this member automatically rejoins a cluster that has continued without it.

@@ -79,7 +79,11 @@ class CallContext:
             raise UsageError(f"one call can emit at most {EMITS_MAX} events, with {PAYLOAD_MAX:,} bytes in all")
         recipients = None
         if to is not None:
-            recipients = tuple(dict.fromkeys(map(self._id_of, to if isinstance(to, Iterable) else [to])))
+            recipients = tuple(
+                dict.fromkeys(
+                    map(self._id_of, to if isinstance(to, Iterable) and not isinstance(to, str | bytes) else [to])
+                )
+            )
         self._events.append(Emitted(self._room.event_count + len(self._events) + 1, self._stage, recipients, data))
 
     def end(self, result: object = None) -> None:

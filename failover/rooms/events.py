@@ -101,8 +101,8 @@ class ReachChanged:
 
     reach: Literal["internet", "lan"]
     """Where the room's code works now."""
-    problem: str = ""
-    """Why the code does not work over the internet, and what to do about it."""
+    problem: str
+    """Why the code does not work over the internet and what to do about it, or "" if it does."""
 
     def __str__(self) -> str:
         if self.reach == "internet":

@@ -47,7 +47,7 @@ async def report_reach(member: Member[RoomView], link: Link) -> NoReturn:
         await trio.sleep(RELAY_POLL_S)
         problem = _update_reach(member, link)
         if link.reach == "internet" and failed_polls >= OUTAGE_POLLS:
-            link.notify(ReachChanged("internet"))
+            link.notify(ReachChanged("internet", ""))
         failed_polls = failed_polls + 1 if problem else 0
         if failed_polls == OUTAGE_POLLS:
             link.notify(ReachChanged("lan", problem))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import typing
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
@@ -31,8 +32,8 @@ class GameTypes(Protocol[View, Lobby, Live]):  # type: ignore[misc]  # `Room` al
         ...
 
     @property
-    def live_type(self) -> type[Live] | UnionType:
-        """See `Game.live_type`."""
+    def live_type(self) -> type[Live] | UnionType | typing._SpecialForm:
+        """See `Game.live_type`. A type checker infers `Any` for a union or a tuple."""
         ...
 
     def view(self, state: Any, player: Player, /) -> View:

@@ -56,8 +56,9 @@ def default_settings() -> failover.Settings:
     return replace(settings, timing=replace(settings.timing, notice_s=0.0))
 
 
-def with_survivor(settings: failover.Settings) -> failover.Settings:
-    """Turn `survivor_continues` on, unless the author has set it or has asked to keep several voters."""
+def room_settings(settings: failover.Settings) -> failover.Settings:
+    """Adapt an author's settings. `survivor_continues` is on unless it is set, or several voters are kept."""
+    settings = replace(settings, unreliable_across_hosts=True)
     is_open = settings.survivor_continues is None and settings.timing.voters_kept == 1
     return replace(settings, survivor_continues=True) if is_open else settings
 
@@ -72,7 +73,7 @@ class Session:
         self._schema, self._listed = schema, listed
         self._target = codes.cleaned(target) if isinstance(target, str) else target
         self._name = target.name if isinstance(target, SavedRoom) else name
-        self._options = {**options, "settings": with_survivor(options.get("settings") or default_settings())}
+        self._options = {**options, "settings": room_settings(options.get("settings") or default_settings())}
         self._plays = bool(self._options.pop("plays", True))
         if not self._plays and not schema.game.max_spectators:
             raise failover.UsageError(

@@ -25,6 +25,7 @@ from tests.benchmarks import (
     net_cost,
     packed,
     profiling,
+    real_time,
     relay_capacity,
     report,
     restart,
@@ -44,6 +45,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "throughput": speed.throughput,
     "request": speed.requests,
     "rooms": rooms.rooms,
+    "real-time": real_time.real_time,
     "kill": changes.kills,
     "departures": departures.departures,
     "survivor": departures.survivors,
@@ -88,7 +90,12 @@ COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup", 
     type=click.IntRange(10_001, 100_000_000),
     help="Number of commits in the `memory` and `restart` benchmarks.",
 )
-@click.option("--link", default="", metavar="PROFILE", help="Emulate this link in `departures`, such as office.")
+@click.option(
+    "--link",
+    default="",
+    metavar="PROFILE",
+    help="Emulate this link in `departures` and `real-time`, such as office.",
+)
 @click.option("--baseline", metavar="REV", help=f"Also run {', '.join(COMPARABLE)} on this git revision.")
 @click.option("--repeat", type=click.IntRange(1), default=1, help="Report the medians of this many repetitions.")
 @click.option("--no-rival", is_flag=True, help="Skip the comparisons with PySyncObj and etcd.")

@@ -14,18 +14,19 @@ import random
 import sys
 import time
 from collections import Counter, defaultdict
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
 
-from failover import UsageError
-from failover.rooms import Game, PlayerChanged, Room, move, timer
+from failover import Settings, Timing, UsageError
+from failover.rooms import EventsMissed, Game, GameEvent, InvalidMove, PlayerChanged, Room, lobby_move, move, timer
 from failover.rooms.context import CallContext
 from failover.rooms.conversion import decode_untrusted
 from failover.rooms.link import Link
 from failover.rooms.machine import NOT_APPLIED, RoomMachine
 from failover.rooms.proposer import Proposer
-from failover.rooms.referee import Referee
+from failover.rooms.referee import BATCH_MAX, Referee, parse_reply
 from failover.testing import Violation, simulate
 from tests.unit.rooms.support.games import Diary
 
@@ -156,13 +157,22 @@ class Audit:
     def _append(self, original, proposer, commands, request):
         """Record the run first, because the process can crash between storing an entry and returning its index."""
         if run := self.runs.pop(proposer._referee, None):
-            self.proposed[proposer._host.epoch, run[0], commands[-1]] = run
+            sender = request and request.sender
+            self.proposed[proposer._host.epoch, sender, commands[-1]] = sender, *run
         return original(proposer, commands, request)
 
-    def _run(self, original, referee, room, command, sender, now, rng):
+    def _run(self, original, referee, room, command, sender, now, *options):
         self._calls = []
-        result = original(referee, room, command, sender, now, rng)
-        self.runs[referee] = sender, now, decode_untrusted(command), self._calls
+        result = original(referee, room, command, sender, now, *options)
+        match decode_untrusted(command):
+            case ["enter", *_]:  # the host runs this in place of a process's first tick
+                commands = [["tick"]]
+            case ["batch", moves]:
+                commands = [["move", *each] for each in moves[: len(parse_reply(result[1])[2])]]
+                self.totals["batches"] += 1
+            case other:
+                commands = [other]
+        self.runs[referee] = now, commands, self._calls
         return result
 
     def _call(self, original, referee, name, player, arguments, move=None, time=None):
@@ -189,18 +199,18 @@ class Audit:
         self._verify_presence(entries)
 
     def _verify_moves(self, entries):
-        """A process first sends a tick. Its next entries are its answered calls, and perhaps one in flight."""
+        """A process first sends a tick. Its next entries are its answered calls, and perhaps one request in flight."""
         applied = defaultdict(list)
-        for sender, _, command, _ in entries:
-            if sender is not None and command == ["tick"]:
+        for sender, _, commands, _ in entries:
+            if sender is not None and commands == [["tick"]]:
                 applied[sender].append([])
             elif sender is not None:
-                applied[sender][-1].append(_without_match(command))
+                applied[sender][-1] += map(_without_match, commands)
         for link, calls in self.sent.items():
             commands = [_without_match(call.command) for call in calls]
             answered = sum(call.reply.done() and _was_answered(call.reply) for call in calls)
-            options = commands[:answered], commands[: answered + 1]
-            assert any(run in options for run in applied[link.id]), "a move was lost, repeated or reordered"
+            runs = (run for run in applied[link.id] if answered <= len(run) <= answered + BATCH_MAX)
+            assert any(run == commands[: len(run)] for run in runs), "a move was lost, repeated or reordered"
             self.totals["moves"] += answered
 
     def _verify_timers(self, entries):
@@ -275,8 +285,91 @@ def test_a_game_survives_crashes_partitions_and_restarts(prepare, seeds, monkeyp
     audit.verify()
     print(report, audit.totals)
     assert report.tenures > len(seeds)
-    assert min(audit.totals[name] for name in ("moves", "on_disconnect", "on_reconnect")) > 0
+    assert min(audit.totals[name] for name in ("moves", "batches", "on_disconnect", "on_reconnect")) > 0
     assert audit.totals["timers"] > 0 or prepare is tic_tac_toe
+
+
+@dataclass
+class Minutes:
+    lines: list[tuple[bytes, bytes | None]] = field(default_factory=list)
+    """Each event that was emitted, with the id of its only recipient if it is private."""
+
+
+class Gossip(Game[list[int]]):
+    """Emits from every kind of method, and records the events in the lobby. Each has a value of its own."""
+
+    id, max_players, max_spectators = "org.example.gossip", 3, 2
+    lobby_type, event_type, live_type = Minutes, bytes, int
+
+    def tell(self, ctx):
+        recipient = ctx.random.choice([None, *ctx.players])
+        ctx.lobby.lines.append((os.urandom(4), recipient and recipient.id))
+        ctx.emit(ctx.lobby.lines[-1][0], to=recipient)
+
+    def setup(self, ctx):
+        self.tell(ctx)
+        ctx.start_timer(self.finish, 4)
+        return []
+
+    @move
+    def whisper(self, state, ctx):
+        self.tell(ctx)
+        if ctx.random.random() < 0.2:
+            raise InvalidMove("Forget that.")
+
+    @lobby_move(during_match=True)
+    def chat(self, minutes, ctx):
+        self.tell(ctx)
+
+    @timer
+    def finish(self, state, ctx):
+        self.tell(ctx)
+        ctx.end()
+
+    def on_disconnect(self, state, ctx):
+        self.tell(ctx)
+
+    on_reconnect = on_disconnect
+
+
+@pytest.mark.parametrize(
+    "seeds",
+    [range(3), *(pytest.param(range(n, n + 20), marks=pytest.mark.long) for n in range(3, 200, 20))],
+    ids=str,
+)
+def test_each_player_gets_each_of_their_events_once_and_in_order(seeds):
+    """After every poll, a player's events are exactly the recorded ones for them since their process started."""
+    received, first_seen, totals = defaultdict(list), {}, Counter()
+
+    def check_events(room):
+        events = room.poll()
+        assert EventsMissed() not in events
+        received[room] += [event.value for event in events if isinstance(event, GameEvent)]
+        mine = [value for value, recipient in room.lobby.lines if recipient in (None, room.player.id)]
+        assert received[room] == mine[len(mine) - len(received[room]) :], "an event is wrong, or one is missing"
+        history = len(mine) - len(received[room])
+        assert first_seen.setdefault(room, history) == history, "a change arrived without its events"
+        totals["events"] += sum(isinstance(event, GameEvent) for event in events)
+
+    def play(room, rng):
+        check_events(room)
+        room.publish(room.seat or 0)
+        totals["live values"] += len(room.live.keys() - {room.seat})
+        for _ in range(rng.randint(1, 3)):
+            room.send(Gossip.whisper)
+
+    def lobby(room, rng):
+        check_events(room)
+        totals["in the lobby"] += 1
+        room.send(Gossip.chat)
+        if rng.random() < 0.2:
+            room.take_seat() if room.player.is_spectator else room.watch()
+
+    often = Settings(timing=Timing(snapshot_entries=40, kept_entries=10))
+    report = simulate(Gossip, play=play, lobby=lobby, members=4, seeds=seeds, seconds=15, settings=often)
+    print(report, totals)
+    assert report.tenures > len(seeds)
+    assert min(totals[name] for name in ("events", "live values", "in the lobby")) > 0
 
 
 class Buggy(Diary):

@@ -5,7 +5,8 @@ current epoch from the newest Raft term in which it has seen a leader, so the ep
 
 A message is delivered only if the sender and the receiver are in the same epoch. Queued messages are discarded
 when the epoch changes. Once a member knows of a new host, its application therefore receives no more messages from
-the old epoch, even if they were delayed in the network.
+the old epoch, even if they were delayed in the network. `Settings.unreliable_across_hosts` exempts the messages
+between members from this rule.
 
 Messages from the server function are marked as coming from the host. A receiver accepts such a message only from
 the leader of the receiver's current epoch.
@@ -48,7 +49,7 @@ class Unreliable(NamedTuple):
     sender: MemberId
     """The authenticated member that sent the message."""
     epoch: Epoch
-    """The epoch (one member's period as host) in which the message was both sent and received."""
+    """The epoch (one member's period as host) in which the message was received, and by default also sent."""
     is_from_host: bool
     """Whether the host's server function sent the message, rather than an ordinary member."""
     body: bytes
@@ -74,11 +75,13 @@ class ReceiveQueue:
         if self._reader_waits:
             self.wake()
 
-    def discard_all(self) -> None:
-        """Discard all queued messages, because they were sent while the previous host was in charge."""
-        if self._items:
-            self._counters["lane: older epoch"] += len(self._items)
-            self._items.clear()
+    def discard_all(self, *, keeps_members: bool = False) -> None:
+        """Discard the messages from the previous host's period, except perhaps those that members sent."""
+        for item in self.take():
+            if keeps_members and not item.is_from_host:
+                self._items.append(item)
+            else:
+                self._counters["lane: older epoch"] += 1
 
     def wake(self) -> None:
         """Wake the tasks that are blocked in `wait`."""
@@ -119,6 +122,7 @@ class UnreliableMessages:
         self._active_members = context.active_members
         self._lifecycle = context.lifecycle
         self._counters = context.loop.engine.counters
+        self._spans_hosts = context.settings.unreliable_across_hosts
         self.hosting: Epoch | None = None
         """While this member is the host, the id of its period as host (its epoch). Otherwise None."""
         self._term = Term(0)
@@ -146,7 +150,7 @@ class UnreliableMessages:
         if leader is None or term <= self._term:
             return
         self._leader, self._term = leader, term
-        self.for_member.discard_all()
+        self.for_member.discard_all(keeps_members=self._spans_hosts)
         self.for_host.discard_all()
 
     # --- sending ---
@@ -194,7 +198,7 @@ class UnreliableMessages:
         epoch = self.epoch
         if epoch is None or item.generation != epoch.generation:
             self._counters["lane: no such epoch"] += 1
-        elif item.term != epoch.term:
+        elif item.term != epoch.term and not (self._spans_hosts and item.direction is Direction.MEMBER):
             self._counters["lane: older epoch" if item.term < epoch.term else "lane: newer epoch"] += 1
         elif sender in self._loop.engine.departed:
             self._counters["lane: not a member"] += 1

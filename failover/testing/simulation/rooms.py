@@ -17,7 +17,7 @@ from failover.rooms.link import Link
 from failover.rooms.machine import RoomMachine
 from failover.rooms.room import Room
 from failover.rooms.schema import schema_of
-from failover.rooms.session import with_survivor
+from failover.rooms.session import room_settings
 from failover.settings import Settings
 from failover.testing.checkers import Violation
 from failover.testing.simulation.world import Program
@@ -54,7 +54,7 @@ class SimulatedRoom:
             machine=partial(RoomMachine, self._schema, on_bug),
             serve=partial(serve, self._schema, partial(on_bug, "migrate"), on_bug=on_bug, call=call),
             play=self._run_player,
-            settings=with_survivor(settings),
+            settings=room_settings(settings),
         )
 
     def check(self, check: Callable[[Any], None] | None, machine: Any) -> None:

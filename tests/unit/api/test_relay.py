@@ -13,10 +13,10 @@ import failover
 from failover.net.addresses import Address
 from failover.net.lan import short_code_text
 from failover.net.relay import names
-from failover.net.relay.server import STARTING_S, RelayServer
-from failover.net.relay.serving import handle_batch
+from failover.net.relay.server import STARTING_S
 from failover.net.tickets import Ticket
 from tests.support.tiers import long
+from tests.unit.support.relay import Relay
 from tests.unit.support.world import (
     Air,
     Ledger,
@@ -57,28 +57,6 @@ def separate_homes(lan, monkeypatch):
     kind = type(lan.open("", hears_calls=False))
     call = kind.call
     monkeypatch.setattr(kind, "call", lambda self, data: call(self, data) if lan.is_shared else None)
-
-
-class Relay:
-    def __init__(self, world, ip="11.0.0.1", **options):
-        self.name, self.address = ip, Address(ip, names.DEFAULT_PORT)
-        self._world, self._options = world, options
-        self.start()
-
-    def start(self):
-        transport = self._world.air.transport(self.address)
-        now = trio.current_time()
-        self.server = RelayServer(entropy=random.randbytes, now=now, **self._options)
-        self._world._nursery.start_soon(self._serve, self.server, transport)
-
-    async def _serve(self, server, transport):
-        while True:
-            with trio.move_on_at(server.deadline):
-                await transport.wait_readable()
-            handle_batch(server, transport, trio.current_time())
-
-    def kill(self):
-        self._world.air.lose(self.address)
 
 
 async def start_game(world, relay, size=3, **options):

@@ -237,6 +237,20 @@ async def test_a_returning_player_who_saw_a_later_host_joins_and_learns_what_was
     assert "1 move was discarded" in str(report)
 
 
+async def test_moves_that_were_sent_together_are_each_counted_as_discarded(party):
+    match = await Match.start(party, 2)
+    match.separate()
+    for laptop in match.present.values():
+        await laptop.until(lambda room: room.is_paused)
+        await laptop.room.continue_alone()
+        await [laptop.room.send(Diary.write, str(number)) for number in range(5)][-1]
+    party.air.blocked.clear()
+    await until(match.is_split)
+    await match.rooms()["Ben"].rejoin()
+    await until(match.is_one_game)
+    assert [each.count for each in match.present["Ben"].seen(MovesDiscarded)] == [5]
+
+
 @pytest.mark.parametrize("gives_up", [("Ada",), ("Ben",), ("Ada", "Ben")])
 async def test_either_side_of_a_split_can_give_up(party, gives_up):
     match = await Match.start(party, 2)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from failover.rooms import Game, GameContext, InvalidMove, move, timer
+from failover.rooms import Game, GameContext, InvalidMove, lobby_move, move, timer
 
 
 @dataclass
@@ -73,3 +73,62 @@ class SecretDiary(Diary):
 
     def view(self, journal, player):
         return journal.secrets[player.seat]
+
+
+@dataclass
+class Club:
+    teams: dict[bytes, str] = field(default_factory=dict)
+    chat: list[str] = field(default_factory=list)
+    wins: int = 0
+
+
+@dataclass
+class Said:
+    speaker: str
+    text: str
+
+
+@dataclass
+class Position:
+    x: float
+    label: str = ""
+
+
+class League(Diary):
+    """A diary with a lobby, events, live values and places for spectators."""
+
+    max_players, max_spectators = 3, 1
+    lobby_type, event_type, live_type = Club, Said | str, Position
+
+    def setup(self, ctx):
+        teams = [ctx.lobby.teams.get(player.id, "") for player in ctx.players]
+        if set(teams) == {"red"}:
+            raise InvalidMove("Someone must play blue.")
+        ctx.emit(f"match {ctx.match}")
+        return Journal([], teams)
+
+    @lobby_move
+    def choose(self, club, ctx, team: str) -> int:
+        club.teams[ctx.player.id] = team
+        if team == "invalid":
+            raise InvalidMove("There is no such team.")
+        return ctx.player.seat
+
+    @lobby_move(during_match=True)
+    def chat(self, club, ctx, text: str, to: int | None = None) -> None:
+        club.chat = [*club.chat[-9:], text]
+        ctx.emit(Said(ctx.player.name, text), to=to)
+
+    @move
+    def announce(self, journal, ctx, text: str, count: int = 1) -> None:
+        for number in range(count):
+            ctx.emit(f"{text} {number}")
+        journal.lines = [text]
+        if text == "invalid":
+            raise InvalidMove("That is not allowed.")
+
+    @move
+    def win(self, journal, ctx) -> None:
+        ctx.lobby.wins += 1
+        ctx.end()
+        ctx.emit("won")

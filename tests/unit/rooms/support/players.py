@@ -6,7 +6,7 @@ import trio
 
 import failover
 from failover import PortInUse
-from failover.rooms import open_room
+from failover.rooms import GameEvent, open_room
 from tests.unit.rooms.support.games import Diary
 from tests.unit.support.memory_lan import MemoryLan
 from tests.unit.support.world import Air, AirTransport, until, virtual_surroundings
@@ -31,6 +31,9 @@ class Laptop:
     def seen(self, *kinds):
         self.events += self.room.poll()
         return [event for event in self.events if isinstance(event, kinds)]
+
+    def emitted(self):
+        return [event.value for event in self.seen(GameEvent)]
 
     async def until(self, condition):
         await until(lambda: (self.seen(), condition(self.room))[1], 60)

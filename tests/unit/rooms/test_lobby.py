@@ -1,0 +1,301 @@
+"""The state that outlasts matches, and the choice between playing and watching."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from failover import NotAdmitted, UsageError, WrongVersion
+from failover.rooms import InvalidMove, LocalRoom, PlayerChanged, lobby_move, move, saved_rooms
+from tests.unit.rooms.support.games import Club, Diary, League
+
+TWO = ["Ada", "Ben"]
+
+
+def in_virtual_time(test):
+    return pytest.mark.slow(pytest.mark.virtual_time(test))
+
+
+def names(players):
+    return [each.name for each in players]
+
+
+def test_setup_sees_the_choices_and_the_lobby_outlasts_the_match():
+    room = LocalRoom(League, TWO, start=False)
+    assert (room.phase, room.match, room.lobby) == ("lobby", 0, Club())
+    room.send(1, League.choose, "blue")
+    room.ready(0)
+    room.ready(1)
+    assert (room.state.lines, room.match) == (["", "blue"], 1)
+    room.send(0, League.win)
+    room.send("Ada", League.choose, "red")
+    room.rematch()
+    assert (room.state.lines, room.match, room.lobby.wins) == (["red", "blue"], 2, 1)
+
+
+def test_only_a_move_that_says_so_changes_the_lobby_during_a_match():
+    room = LocalRoom(League, TWO)
+    with pytest.raises(InvalidMove, match="already started"):
+        room.send(0, League.choose, "red")
+    room.send(0, League.chat, "hello")
+    assert room.lobby == Club(chat=["hello"])
+
+
+def test_a_rejected_move_leaves_the_lobby_unchanged():
+    room = LocalRoom(League, TWO, start=False)
+    with pytest.raises(InvalidMove, match="no such team"):
+        room.send(0, League.choose, "invalid")
+    assert room.lobby == Club()
+
+
+def test_setup_can_refuse_the_choices_and_the_match_starts_once_they_are_corrected():
+    room = LocalRoom(League, [*TWO, "Cyn"], start=False)
+    for seat in (0, 1):
+        room.send(seat, League.choose, "red")
+        room.ready(seat)
+    room.leave(2)  # everyone is ready now
+    with pytest.raises(InvalidMove, match="Someone must play blue"):
+        room.start()
+    room.send(1, League.choose, "blue")
+    assert room.phase == "playing"
+
+
+def test_a_lobby_move_sees_the_seats_of_the_next_match():
+    room = LocalRoom(League, TWO)
+    room.send(0, League.win)
+    room.leave(0)
+    room.join("Cyn")
+    room.join("Dev", plays=False)
+    assert [room.send(name, League.choose, "blue") for name in ("Ben", "Cyn", "Dev")] == [0, 1, -1]
+    assert (names(room.lineup), room.spectators) == (["Ben", "Cyn"], ("Cyn", "Dev"))
+
+
+def test_a_test_can_edit_the_lobby():
+    room = LocalRoom(League, TWO)
+    room.lobby.wins = 7
+    room.send(0, League.win)
+    assert room.lobby.wins == 8
+
+
+class Faulty(League):
+    @lobby_move
+    def run(self, club, ctx, code: str):
+        exec(code)
+
+
+@pytest.mark.parametrize(
+    ("code", "message"),
+    [
+        ("club.wins = '1'", "lobby.wins must be an int, got '1'"),
+        ("club.chat = ['x' * 1_000_000]", "lobby.chat is too large"),
+        ("ctx.end()", "ctx.end works only during a match"),
+        ("ctx.start_timer(self.ring, 1, '')", "ctx.start_timer works only during a match"),
+    ],
+)
+def test_a_faulty_lobby_move_is_explained(code, message):
+    room = LocalRoom(Faulty, TWO, start=False)
+    with pytest.raises(UsageError, match=message):
+        room.send(0, Faulty.run, code)
+    assert (room.phase, room.lobby) == ("lobby", Club())
+
+
+@dataclass
+class Required:
+    rounds: int
+
+
+@pytest.mark.parametrize("attributes", [{"lobby_type": Required}, {"choose": League.choose}])
+def test_a_missing_or_incomplete_lobby_type_is_explained(attributes):
+    with pytest.raises(UsageError, match="lobby_type to a dataclass whose fields all have defaults"):
+        LocalRoom(type("Incomplete", (Diary,), attributes), TWO)
+
+
+class Clock(Diary):
+    @move
+    def read(self, journal, ctx) -> float | None:
+        return ctx.time_left(self.ring, "alarm")
+
+
+def test_the_rules_and_a_test_can_read_a_timer():
+    room = LocalRoom(Clock, TWO)
+    assert room.send(0, Clock.read) is room.time_left(Clock.ring, "alarm") is None
+    room.send(0, Clock.set_alarm, 10)
+    room.advance(4)
+    assert room.send(0, Clock.read) == room.time_left(Clock.ring, "alarm") == 6
+
+
+# --- watching ---
+
+
+class Duel(League):
+    max_players = 2
+
+
+def test_a_seat_that_is_given_up_goes_to_whoever_waits_for_one():
+    room = LocalRoom(Duel, TWO, start=False)
+    room.join("Cyn")
+    room.watch("Ada")
+    assert (names(room.players), room.spectators) == (["Ben", "Cyn"], ("Ada",))
+    with pytest.raises(InvalidMove, match="no free seat"):
+        room.take_seat("Ada")
+    with pytest.raises(InvalidMove, match="no place for another spectator"):
+        room.watch("Ben")
+    room.leave("Cyn")
+    assert names(room.players) == ["Ben"]
+    room.take_seat("Ada")
+    assert names(room.players) == ["Ben", "Ada"]
+
+
+def test_a_player_can_stop_playing_only_between_matches_and_is_not_waited_for():
+    room = LocalRoom(League, [*TWO, "Cyn"])
+    with pytest.raises(InvalidMove, match="already started"):
+        room.watch("Ben")
+    room.send(0, League.win)
+    room.ready("Ada")
+    room.ready("Cyn")
+    room.watch("Ben")
+    assert (room.match, names(room.players), room.spectators) == (2, ["Ada", "Cyn"], ("Ben",))
+
+
+ACTIONS = st.sampled_from(
+    ["join", "join to watch", "watch", "take_seat", "leave", "disconnect", "reconnect", "next"]
+)
+
+
+@given(st.lists(st.tuples(ACTIONS, st.sampled_from("ABCD")), max_size=30), st.booleans())
+def test_someone_who_has_chosen_to_watch_never_plays(steps, join_in_progress):
+    room = LocalRoom(
+        type("Any", (Duel,), {"join_in_progress": join_in_progress, "max_spectators": 2}), [], start=False
+    )
+    present, watchers = set(), set()
+    for action, name in steps:
+        if action.startswith("join") == (name in present):
+            continue
+        try:
+            if action.startswith("join"):
+                room.join(name, plays=action == "join")
+            elif action == "next":
+                room.send(name, League.win) if room.phase == "playing" else room.start()
+            else:
+                getattr(room, action)(name)
+        except InvalidMove:
+            continue
+        (present.discard if action == "leave" else present.add)(name)
+        if "watch" in action or action in ("take_seat", "leave"):
+            (watchers.add if "watch" in action else watchers.discard)(name)
+        seated = names(each for each in room.players if not each.has_left and room.phase != "over")
+        assert not watchers & {*names(room.lineup), *seated}
+        assert len(room.players) <= 2
+
+
+class OpenDuel(Duel):
+    min_players, join_in_progress = 1, True
+
+
+@in_virtual_time
+@pytest.mark.parametrize("is_playing", [False, True])
+async def test_a_friend_who_joins_to_watch_never_holds_the_opponents_seat(party, is_playing):
+    ada = await party.open(OpenDuel, "Ada")
+    if is_playing:
+        await ada.room.start()
+    cyn = await party.open(OpenDuel, "Cyn", ada.room.code, plays=False)
+    assert (cyn.room.seat, cyn.room.player.name, cyn.room.player.is_spectator) == (None, "Cyn", True)
+    with pytest.raises(NotAdmitted, match="no place for another spectator"):
+        await party.open(OpenDuel, "Dev", ada.room.code, plays=False)
+    ben = await party.open(OpenDuel, "Ben", ada.room.code)
+    await ada.until(lambda room: names(room.players) == TWO)
+    assert ada.seen(PlayerChanged) == [PlayerChanged("joined", "Ben", 1), PlayerChanged("joined", "Cyn", None)]
+    assert (ben.room.seat, sorted(each.name for each in saved_rooms(OpenDuel))) == (1, [*TWO, "Cyn"])
+    assert not is_playing or ada.room.view.lines == ["", "join Ben"]
+
+
+@in_virtual_time
+async def test_watching_needs_a_place_for_spectators(party):
+    with pytest.raises(UsageError, match=r"set Diary\.max_spectators"):
+        await party.open(Diary, "Ada", plays=False)
+
+
+@in_virtual_time
+async def test_the_lobby_and_the_choice_to_watch_survive_the_host(party):
+    ada, ben, cyn = await party.lobby(League)
+    await cyn.room.watch()
+    await ben.room.send(League.choose, "blue")
+    await ada.crash()
+    dev = await party.open(League, "Dev", ben.room.code)
+    await dev.room.ready()
+    await ben.room.ready()
+    await cyn.until(lambda room: room.phase == "playing")
+    assert (names(cyn.room.players), cyn.room.view.lines) == (["Ben", "Dev"], ["blue", ""])
+    assert cyn.room.lobby.teams == {ben.room.player.id: "blue"}
+
+
+# --- saving ---
+
+
+async def play_and_close(party):
+    laptops = await party.match(League, TWO)
+    await laptops[0].room.send(League.win)
+    for laptop in laptops:
+        await laptop.close()
+    return laptops
+
+
+async def reopen(party, game, laptops):
+    pairs = zip(TWO, laptops, strict=True)
+    laptops = [await party.open(game, name, each.room.code, at=each.transport.address) for name, each in pairs]
+    for laptop in laptops:
+        await laptop.until(lambda room: room.phase == "over")
+    return laptops
+
+
+@dataclass
+class LargerClub(Club):
+    rounds: int = 3
+
+
+@in_virtual_time
+async def test_a_series_continues_on_another_day_with_a_new_field(party):
+    ada, ben = await reopen(
+        party, type("Edited", (League,), {"lobby_type": LargerClub}), await play_and_close(party)
+    )
+    assert (ada.room.seat, ben.room.seat, ben.room.lobby) == (0, 1, LargerClub(wins=1))
+    assert ada.emitted() == ben.emitted() == []
+    await ada.room.start()
+    assert ada.room.match == 2
+
+
+@dataclass
+class Rankings:
+    wins: list[int] = field(default_factory=list)
+
+
+class Unfit(League):
+    lobby_type, version = Rankings, 2
+
+
+class Migrated(Unfit):
+    def migrate_lobby(self, lobby, version):
+        return Rankings([lobby["wins"], version])
+
+
+@in_virtual_time
+async def test_a_lobby_whose_type_has_changed_needs_a_migration(party):
+    laptops = await play_and_close(party)
+    with pytest.raises(
+        WrongVersion, match=r"room's lobby.* lobby\.wins must be a list.* Define Unfit\.migrate_lobby"
+    ):
+        await reopen(party, Unfit, laptops)
+    assert [each.room.lobby for each in await reopen(party, Migrated, laptops)] == [Rankings([1, 1])] * 2
+
+
+@in_virtual_time
+async def test_a_saved_match_gains_a_lobby(party):
+    ada = await party.open(type("Solo", (Diary,), {"min_players": 1}), "Ada")
+    await ada.room.start()
+    await ada.close()
+    ada = await party.open(League, "Ada", ada.room.code)
+    await ada.room.send(League.win)
+    assert ada.room.lobby == Club(wins=1)
