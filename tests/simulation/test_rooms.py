@@ -199,7 +199,7 @@ class Audit:
         self._verify_presence(entries)
 
     def _verify_moves(self, entries):
-        """A process first sends a tick. Its next entries are its answered calls, and perhaps one request in flight."""
+        """A process first sends a tick. Then come its answered calls, and perhaps one request in flight."""
         applied = defaultdict(list)
         for sender, _, commands, _ in entries:
             if sender is not None and commands == [["tick"]]:
