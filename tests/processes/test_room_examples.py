@@ -186,10 +186,19 @@ def test_the_tutorial_game_is_played_to_the_end_after_its_host_is_killed(tutoria
     assert first == second
 
 
-@pytest.mark.parametrize("number", range(len(blocks("docs/how-to/use-rooms.md"))))
-def test_the_guide_prints_what_it_shows(tutorial, number):
-    page = (ROOT / "docs/how-to/use-rooms.md").read_text(encoding="utf-8")
-    program, output = re.findall(r"```python\n(.*?)```\n\n```\n(.*?)```", page, re.DOTALL)[number]
+def samples(*names):
+    """Yield each program of these pages that is followed by its output."""
+    for name in names:
+        page = (ROOT / f"docs/how-to/{name}.md").read_text(encoding="utf-8")
+        for number, sample in enumerate(
+            re.findall(r"```python\n((?:(?!```).)*)```\n\n```\n(.*?)```", page, re.DOTALL)
+        ):
+            yield pytest.param(*sample, id=f"{name}-{number}")
+
+
+@pytest.mark.parametrize(("program", "output"), list(samples("use-rooms", "lobby-and-events", "real-time-rooms")))
+def test_the_guide_prints_what_it_shows(tutorial, program, output):
+    (tutorial / "sticks.py").write_text(blocks("docs/how-to/lobby-and-events.md")[0], encoding="utf-8")
     assert run(tutorial, "-W", "error", "-c", program) == output
 
 

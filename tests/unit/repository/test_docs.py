@@ -28,7 +28,14 @@ SAMPLES = {
         "use-a-ready-machine": 4,
         "use-asyncio": 1,
     },
-    "processes/test_room_examples.py": {"README": 1, "build-a-game": 4, "port-a-game": 3, "use-rooms": 6},
+    "processes/test_room_examples.py": {
+        "README": 1,
+        "build-a-game": 4,
+        "lobby-and-events": 3,
+        "port-a-game": 3,
+        "real-time-rooms": 1,
+        "use-rooms": 6,
+    },
     "processes/test_sidecar_page.py": {"use-from-any-language": 1},
 }
 """Maps each test file to the pages whose programs it runs, with the number of programs on each page."""
