@@ -262,9 +262,9 @@ class Referee:
             self._remove(self._sender(member))
         for member, name, is_connected in members:
             known = self._room.find(member)
-            if known is None and is_connected:
-                self._enter(Player(NO_SEAT, name, member))
-            elif known is not None and known.is_connected != is_connected:
+            if known is None:
+                self._enter(Player(NO_SEAT, name, member, is_connected))
+            elif known.is_connected != is_connected:
                 self._set_presence(replace(known, is_connected=is_connected))
         self._fill_seats()
         self._attempt(self._start_if_ready)  # if `setup` fails, that must not undo the changes above

@@ -5,11 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 import pytest
+import trio
 from hypothesis import given
 from hypothesis import strategies as st
 
 from failover import NotAdmitted, UsageError, WrongVersion
 from failover.rooms import InvalidMove, LocalRoom, PlayerChanged, lobby_move, move, saved_rooms
+from failover.rooms.link import Link
 from tests.unit.rooms.support.games import Club, Diary, League
 
 TWO = ["Ada", "Ben"]
@@ -210,6 +212,22 @@ async def test_a_friend_who_joins_to_watch_never_holds_the_opponents_seat(party,
     assert ada.seen(PlayerChanged) == [PlayerChanged("joined", "Ben", 1), PlayerChanged("joined", "Cyn", None)]
     assert (ben.room.seat, sorted(each.name for each in saved_rooms(OpenDuel))) == (1, [*TWO, "Cyn"])
     assert not is_playing or ada.room.view.lines == ["", "join Ben"]
+
+
+@in_virtual_time
+async def test_a_joiner_who_crashes_before_entering_does_not_keep_the_place(party, monkeypatch):
+    game = type("Private", (Duel,), {"max_spectators": 0})
+    ada = await party.open(game, "Ada")
+
+    async def never_enter(link, member):
+        await trio.sleep_forever()
+
+    with monkeypatch.context() as patch, trio.move_on_after(1):
+        patch.setattr(Link, "_enter", never_enter)
+        await party.open(game, "Ghost", ada.room.code)
+    await trio.sleep(15)
+    ben = await party.open(game, "Ben", ada.room.code)
+    assert names(ben.room.players) == TWO
 
 
 @in_virtual_time
