@@ -7,6 +7,7 @@ usage.
 from __future__ import annotations
 
 import io
+import keyword
 import sys
 from importlib import import_module
 from typing import Any
@@ -16,6 +17,7 @@ import click
 from failover import __version__, freeze_support
 
 COMMANDS_BY_MODULE = {
+    "tryout": ("try",),
     "cluster": ("init", "run", "member"),
     "status": ("status",),
     "cluster_client": ("get", "put", "watch", "monitor", "read-token"),
@@ -59,8 +61,9 @@ class Commands(click.Group):
         """
         for module, names in COMMANDS_BY_MODULE.items():
             if cmd_name in names:
+                function = cmd_name.replace("-", "_") + ("_" if keyword.iskeyword(cmd_name) else "")
                 try:
-                    found = getattr(import_module(f"failover.cli.{module}"), cmd_name.replace("-", "_"))
+                    found = getattr(import_module(f"failover.cli.{module}"), function)
                 except ModuleNotFoundError as error:
                     return _not_installed(cmd_name, error.name)
                 assert isinstance(found, click.Command)
@@ -83,7 +86,7 @@ def _not_installed(name: str, missing: str | None) -> click.Command:
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, message="failover %(version)s")
 def main() -> None:
-    """Run a replicated service, a game's sidecar, a witness or a relay, or inspect the library's files."""
+    """Try a game, run a replicated service, a sidecar, a witness or a relay, or inspect the library's files."""
     # On Windows, redirected output uses a legacy code page that cannot encode every member name. Replace such
     # characters instead of failing.
     if isinstance(sys.stdout, io.TextIOWrapper):

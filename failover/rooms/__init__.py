@@ -47,6 +47,7 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     invitation.py   keeps the room's code, ticket and listing up to date
     log_filter.py   keeps the low-level API's warnings off a player's terminal
     session.py      opens and closes the member
+    tryout.py       leads the players of `failover try` into one room
     opening.py      create_room, join_room and the other entry points
     local.py        LocalRoom, for unit tests
 """

@@ -20,7 +20,7 @@ from failover.rooms.reply import is_in_trio
 from failover.rooms.room import Room, View
 from failover.rooms.saved import SavedRoom
 from failover.rooms.schema import schema_of
-from failover.rooms.session import Session
+from failover.rooms.tryout import run_session
 
 
 class GameTypes(Protocol[View, Lobby, Live]):  # type: ignore[misc]  # `Room` also accepts a `Live`
@@ -144,8 +144,7 @@ async def open_room(
     listed, options = listed and code is None, {**options, "relay": relay, "plays": plays}
     if is_in_trio():
         schema = schema_of(cast(type[Game[Any]], game))
-        session = Session(schema, code, name, listed, options)
-        async with session.running():
+        async with run_session(schema, code, name, listed, options) as session:
             yield Room(schema, session.link, session.request_close)
         return
     thread = _start_thread(game, code, name, listed, options)
@@ -175,14 +174,13 @@ def _start_thread(
 
     async def main(on_open: Callable[[Room[Any]], None]) -> None:
         log_filter.filter_below(trio.lowlevel.current_root_task())  # also covers callbacks from other threads
-        session = Session(schema, target, name, listed, options)
 
         def close(is_leaving: bool) -> None:
             session.request_close(is_leaving)
             thread.cancel()
             thread.join()
 
-        async with session.running():
+        async with run_session(schema, target, name, listed, options) as session:
             on_open(Room(schema, session.link, close))
             await session.link.wait_until(lambda: False)
 

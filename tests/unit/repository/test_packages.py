@@ -24,7 +24,7 @@ ORDERS = {
     "failover.rooms": "game shapes bulk sharing adapting conversion"
     " codes encoder delta state schema context referee legacy migration event_log machine proposer bots"
     " host events frame live reply link room saved saved_check"
-    " invitation log_filter session opening local __init__",
+    " invitation log_filter session tryout opening local __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase *",

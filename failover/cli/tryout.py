@@ -1,0 +1,339 @@
+"""`failover try`: runs several players of a game in one room. `failover.rooms.tryout` is the players' side."""
+
+from __future__ import annotations
+
+import os
+import queue
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import click
+
+from failover.cli import tryout_reaper
+from failover.cli.tryout_terminal import Terminal, read_text
+from failover.node.runtime.portability import shutdown_signals
+from failover.rooms.tryout import Tryout
+
+NAMES = ("Ada", "Ben", "Cyn", "Dev", "Eve", "Fay", "Gus", "Hal")
+COLORS = ("cyan", "green", "magenta", "yellow", "bright_blue", "bright_red", "bright_cyan", "bright_green")
+QUIET_S, HOLD_S = 0.03, 0.3
+"""Output is printed once its player has been quiet for `QUIET_S`, so that the lines of a board stay together.
+
+A steady stream, or a prompt without a newline, is printed after `HOLD_S`.
+"""
+HEAD_START_S = 2.0
+"""How long the first player runs alone, unless its program asks for a room or exits before that."""
+HOST_WAIT_S = 5.0
+"""How long `k` waits for a room that has just changed to have a host, and to be able to survive its crash."""
+
+
+@click.command("try", context_settings={"allow_interspersed_args": False})
+@click.option("--players", "-n", type=click.IntRange(1, len(NAMES)), default=3, show_default=True,
+              help="The number of players, if the game holds that many.")  # fmt: skip
+@click.option("--wait", "wait_s", type=click.FloatRange(1, 3600), default=20, show_default=True, metavar="SECONDS",
+              help="How long a player waits for the others to open the room, such as from a menu.")  # fmt: skip
+@click.option("-m", "is_module", is_flag=True, help="PROGRAM is a module, as in `python -m`.")
+@click.option("--timeout-factor", default=1.0, hidden=True, help="Stretches the fixed limits, for tests.")
+@click.argument("program")
+@click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+def try_(
+    players: int, wait_s: float, is_module: bool, timeout_factor: float, program: str, arguments: tuple[str, ...]
+) -> None:
+    """Run several players of a Python game on this computer, in one room.
+
+    PROGRAM runs once for each of Ada, Ben, Cyn and so on, and the argument NAME is replaced by the player's name.
+    Whichever of `create_room`, `join_room`, `resume_room` and `open_room` it calls, it enters the same room under
+    that name. The call returns when all players are in the room.
+
+    Press `k` to kill the host, and `r` to restart the players that were killed or have exited. After an edit,
+    press `e` to restart everyone in the same game, or `n` for a new room. To send a line to a player's standard
+    input, press the player's number, or `a` for all, and type the line. `q` or Ctrl+C quits. If the standard input
+    is not a terminal, each line is one command, such as `k` or `2 ready`.
+
+    The room is saved in a temporary folder, which is deleted on exit. Unless PROGRAM passes `relay`, `bind` or
+    `addresses`, the room uses only loopback, and its code admits no other players. A fixed `port` is ignored.
+
+    Example: failover try --players 4 play.py NAME
+    """
+    if not is_module and not Path(program).exists():
+        raise click.ClickException(f"cannot find {program}; name a Python file, as in: failover try play.py NAME")
+    for each in shutdown_signals():
+        signal.signal(each, signal.default_int_handler)
+    folder, terminal = Path(tempfile.mkdtemp(prefix="failover-try-")), Terminal()
+    command = ["-m", program, *arguments] if is_module else [program, *arguments]
+    with (
+        suppress(KeyboardInterrupt),
+        _start_python(["-P", tryout_reaper.__file__, str(folder)], {}, has_console=False) as reaper,
+        terminal.single_keys(),
+    ):
+        sys.exit(Party(command, NAMES[:players], wait_s, timeout_factor, folder, terminal, reaper).run())
+
+
+def _start_python(
+    arguments: Sequence[str], variables: dict[str, str], *, has_console: bool = True, **options: Any
+) -> subprocess.Popen[bytes]:
+    """Start this Python with a pipe as its input, in a process group that Ctrl+C does not reach."""
+    python, environment = sys.executable, {**os.environ, **variables}
+    if sys.platform == "win32":
+        # A virtual environment's python.exe only launches the interpreter, and killing it would not be a crash of
+        # the game. `multiprocessing` bypasses the launcher in the same way.
+        if (base := getattr(sys, "_base_executable", python)) != python:
+            python, environment["__PYVENV_LAUNCHER__"] = base, python
+        console = 0 if has_console else subprocess.DETACHED_PROCESS
+        options["creationflags"] = subprocess.CREATE_NEW_PROCESS_GROUP | console
+    return subprocess.Popen(  # noqa: S603 - running the user's program is the purpose
+        [python, *arguments], stdin=subprocess.PIPE, bufsize=0, env=environment, start_new_session=True, **options
+    )
+
+
+def _write_line(process: subprocess.Popen[bytes], line: object) -> None:
+    assert process.stdin is not None
+    with suppress(OSError):  # the process has exited
+        process.stdin.write(f"{line}\n".encode())
+
+
+def _label(name: str) -> str:
+    return click.style(f"{NAMES.index(name) + 1} {name} |", fg=COLORS[NAMES.index(name)])
+
+
+@dataclass
+class Run:
+    """One process of a player."""
+
+    player: Tryout
+    process: subprocess.Popen[bytes]
+    writer: ThreadPoolExecutor = field(default_factory=lambda: ThreadPoolExecutor(1))
+    """Writes the input, which would block the command if the program did not read it."""
+    output: str = ""
+    """The output that has not been printed yet."""
+    held_since: float = 0.0
+    received_at: float = 0.0
+
+
+class Party:
+    """Starts, kills and restarts the players. Other threads only queue calls, which `run` executes."""
+
+    def __init__(
+        self,
+        command: list[str],
+        names: Sequence[str],
+        wait_s: float,
+        timeout_factor: float,
+        folder: Path,
+        terminal: Terminal,
+        reaper: subprocess.Popen[bytes],
+    ) -> None:
+        self._command, self._wait_s, self._terminal, self._reaper = command, wait_s, terminal, reaper
+        self._folder, self._names, self._timeout_factor = folder, names, timeout_factor
+        self._players: list[Tryout] = []
+        self._capacity = 0
+        """How many people the room holds, or 0 until a player has asked for it."""
+        self._running: dict[str, Run] = {}
+        self._calls: queue.Queue[Callable[[], None]] = queue.Queue(64)  # the limit slows a flood of output
+        self._keys: list[tuple[str, str]] = []
+        self._has_input, self._has_failed = True, False
+
+    def run(self) -> int:
+        """Run until `q`, or until the players have exited and the input has ended. Return the exit status."""
+        if not self._restart(is_new=True):
+            return int(self._has_failed)
+        threading.Thread(target=self._read_input, daemon=True).start()
+        while self._running or self._has_input or self._keys:
+            self._poll()
+            self._fit_capacity()
+            if self._keys:
+                key, line = self._keys.pop(0)
+                if key == "q":
+                    return 0
+                self._on_key(key, line)
+        return int(self._has_failed)
+
+    def _on_key(self, key: str, line: str) -> None:
+        if key in self._terminal.prompts:
+            self._terminal.print(self._terminal.prompts[key] + line)
+            for name in self._running if key == "a" else [NAMES[int(key) - 1]]:
+                if run := self._running.get(name):
+                    run.writer.submit(_write_line, run.process, line)
+                else:
+                    self._report(f"{name} is not running. Press r to restart.")
+        elif key == "k":
+            self._kill_host()
+        elif key in ("r", "e", "n"):
+            if key != "r":
+                self._kill(*self._running.values())
+            self._restart(is_new=key == "n")
+        else:
+            self._print_keys()
+
+    def _print_keys(self) -> None:
+        numbers = f"1-{len(self._players)}" if len(self._players) > 1 else "1"
+        self._report(f"k: kill host  r: revive  e: restart all  n: new room  {numbers}, a: type  q: quit")
+
+    def _restart(self, *, is_new: bool) -> bool:
+        """Start the players who are not running. Return False if the program exited before it opened a room."""
+        if is_new:
+            folder = Path(tempfile.mkdtemp(dir=self._folder))
+            self._players, self._capacity = [Tryout(folder, name) for name in self._names], 0
+        absent = [each for each in self._players if each.name not in self._running]
+        if not absent:
+            self._report("All players are running. Press e to restart them.")
+            return True
+        absent.sort(key=lambda each: not each.has_saved_room)  # the others can join only a room that is running
+        order, first = [each.name for each in absent], absent[0]
+        self._has_failed = False
+        for player in absent:
+            player.mark(expected=True)
+        # One player goes ahead, so that a broken program prints only one traceback, and the capacity is known.
+        self._start(first, order)
+        self._wait_until(lambda: _read_capacity(first) or first.name not in self._running, HEAD_START_S)
+        if first.name not in self._running:
+            return False
+        self._fit_capacity()
+        absent = [each for each in absent if each in self._players]
+        for player in absent[1:]:
+            self._start(player, order)
+        prompts = {str(number): f"to {each.name}> " for number, each in enumerate(self._players, 1)}
+        self._terminal.prompts |= prompts | {"a": "to all> "}
+        self._report(f"Started {', '.join(each.name for each in absent)}{' in a new room' if is_new else ''}.")
+        if is_new:
+            self._print_keys()
+        return True
+
+    def _fit_capacity(self) -> None:
+        """Drop the players for whom the game has no space, as soon as that is known."""
+        self._capacity = self._capacity or max(map(_read_capacity, self._players))
+        if 0 < self._capacity < len(self._players):
+            self._report(f"The game holds only {self._capacity} of the {len(self._players)} players.")
+            for player in self._players[self._capacity :]:
+                player.mark(expected=False)
+                if player.name in self._running:
+                    self._kill(self._running[player.name])
+            del self._players[self._capacity :]
+
+    def _start(self, player: Tryout, order: list[str]) -> None:
+        command = [player.name if each == "NAME" else each for each in self._command]
+        variables = player.environment(order, self._wait_s) | {"PYTHONUNBUFFERED": "1"}
+        variables["PYTHONIOENCODING"] = "utf-8:backslashreplace"
+        if "SDL_VIDEO_WINDOW_POS" not in os.environ:  # pygame would center all windows on top of each other
+            number = NAMES.index(player.name)
+            variables["SDL_VIDEO_WINDOW_POS"] = f"{40 + 120 * number},{60 + 60 * number}"
+        process = _start_python(command, variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        _write_line(self._reaper, process.pid)
+        run = self._running[player.name] = Run(player, process)
+        threading.Thread(target=self._watch, args=[run], daemon=True).start()
+
+    def _kill_host(self) -> None:
+        def hosts() -> list[Run]:
+            return [run for run in self._running.values() if run.player.marker("host").exists()]
+
+        def is_settled() -> bool:
+            is_safe = all(run.player.marker("safe").exists() for run in self._running.values())
+            return not self._running or (len(hosts()) == 1 and (is_safe or len(self._running) == 1))
+
+        self._wait_until(is_settled, HOST_WAIT_S)
+        for run in hosts():
+            self._kill(run)
+            self._report(f"Killed {run.player.name}, the host. Press r to revive.")
+            return
+        self._report("No player is the host right now.")
+
+    def _kill(self, *runs: Run) -> None:
+        """Kill players, but not their watchdogs, which report the crash to the other players."""
+        for run in runs:
+            if sys.platform != "win32" and run.process.poll() is None:
+                with suppress(OSError):
+                    os.killpg(run.process.pid, signal.SIGKILL)
+            run.process.kill()
+        for run in runs:
+            run.process.wait()
+            self._forget(run)
+
+    def _forget(self, run: Run) -> None:
+        self._print_output(run, is_complete=True)
+        del self._running[run.player.name]
+        run.player.mark(expected=False, capacity=False, entering=False, host=False, safe=False)
+        assert run.process.stdin is not None
+        run.writer.submit(run.process.stdin.close)
+        run.writer.shutdown(wait=False)
+
+    def _on_exit(self, run: Run) -> None:
+        self._print_output(run, is_complete=True)
+        if self._running.get(run.player.name) is run:
+            self._forget(run)
+            self._has_failed |= run.process.returncode != 0
+            hint = " Press r to restart." if self._terminal.prompts and self._has_input else ""
+            self._report(f"{run.player.name} exited with status {run.process.returncode}.{hint}")
+
+    def _on_output(self, run: Run, text: str) -> None:
+        run.received_at = time.monotonic()
+        if not run.output:
+            run.held_since = run.received_at
+        run.output += text
+
+    def _print_output(self, run: Run, *, is_complete: bool) -> None:
+        *lines, run.output = run.output.split("\n")
+        if is_complete and run.output:
+            lines, run.output = [*lines, run.output], ""
+        if lines:
+            run.held_since = time.monotonic()
+            label = _label(run.player.name)
+            self._terminal.print(*(f"{label} {line}".rstrip() for line in lines))
+
+    def _report(self, text: str) -> None:
+        self._terminal.print(click.style(f"-- {text}", bold=True))
+
+    def _poll(self) -> None:
+        with suppress(queue.Empty):
+            self._calls.get(timeout=QUIET_S)()
+        for run in self._running.values():
+            now = time.monotonic()
+            is_due = now > run.held_since + HOLD_S
+            if is_due or now > run.received_at + QUIET_S:
+                self._print_output(run, is_complete=is_due and "\n" not in run.output and self._calls.empty())
+
+    def _wait_until(self, condition: Callable[[], object], timeout_s: float) -> None:
+        deadline = time.monotonic() + timeout_s * self._timeout_factor
+        while not condition() and time.monotonic() < deadline:
+            self._poll()
+
+    def _on_input(self, text: str | None) -> None:
+        self._has_input = text is not None
+        self._keys += self._terminal.commands(text or "")
+
+    # --- other threads ---
+
+    def _read_input(self) -> None:
+        for text in self._terminal.read():
+            self._calls.put(partial(self._on_input, text))
+        self._calls.put(partial(self._on_input, None))
+
+    def _watch(self, run: Run) -> None:
+        def read_output() -> None:
+            assert run.process.stdout is not None
+            with run.process.stdout as output:
+                for text in read_text(output.read):
+                    self._calls.put(partial(self._on_output, run, text))
+
+        reader = threading.Thread(target=read_output, daemon=True)
+        reader.start()
+        run.process.wait()
+        reader.join(2)  # a child of the program may keep the pipe open
+        self._calls.put(partial(self._on_exit, run))
+
+
+def _read_capacity(player: Tryout) -> int:
+    """Return how many people the game holds, or 0 until the player's program has asked for a room."""
+    with suppress(OSError, ValueError):
+        return int(player.marker("capacity").read_text())
+    return 0

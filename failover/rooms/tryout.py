@@ -1,0 +1,164 @@
+"""Leads the players that `failover try` starts into one room, whichever room their program asks for.
+
+The command and its players share a temporary folder. It holds the room's `ticket`, a subfolder with each player's
+saved rooms, and these marker files for each player, which the command deletes when the player's process exits:
+
+    Ada.expected    The command has started Ada, or is about to, and she has not entered the room yet.
+    Ada.capacity    Her program has asked for a room. The file contains the number of people that the game holds.
+    Ada.entering    She is creating the room, or joining it as a new player.
+    Ada.host        She is the host.
+    Ada.safe        The room would survive a crash.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import AsyncIterator, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, NoReturn
+
+import trio
+
+import failover
+from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.rooms.link import Link
+from failover.rooms.saved import FOLDER_VARIABLE, SavedRoom
+from failover.rooms.schema import Schema
+from failover.rooms.session import Session, default_settings
+
+VARIABLE = "FAILOVER_TRY"
+POLL_S = 0.05
+
+
+@dataclass(frozen=True)
+class Tryout:
+    """One player's access to the shared folder."""
+
+    folder: Path
+    name: str
+
+    def environment(self, order: Sequence[str], wait_s: float) -> dict[str, str]:
+        """Return the variables for this player's process. `order` lists the players who start together."""
+        values = [str(self.folder), self.name, order, wait_s]
+        return {VARIABLE: json.dumps(values), FOLDER_VARIABLE: str(self.folder / self.name)}
+
+    def marker(self, kind: str) -> Path:
+        """Return the path of one of this player's marker files."""
+        return self.folder / f"{self.name}.{kind}"
+
+    def mark(self, **kinds: bool) -> None:
+        """Create or delete marker files."""
+        for kind, is_set in kinds.items():
+            with suppress(FileNotFoundError, PermissionError):  # another process is deleting the same file
+                if is_set != self.marker(kind).exists():
+                    self.marker(kind).touch() if is_set else self.marker(kind).unlink()
+
+    @property
+    def has_saved_room(self) -> bool:
+        """Whether this player has entered the room, and has not left it."""
+        return any((self.folder / self.name).glob("*/*.json"))
+
+
+@asynccontextmanager
+async def run_session(
+    schema: Schema, target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
+) -> AsyncIterator[Session]:
+    """Run a `Session`. Under `failover try`, the command's room and name replace `target` and `name`."""
+    if not (value := os.environ.get(VARIABLE)):
+        session = Session(schema, target, name, listed, options)
+        async with session.running():
+            yield session
+        return
+    folder, name, order, wait_s = json.loads(value)
+    me, deadline = Tryout(Path(folder), name), trio.current_time() + wait_s
+    starting = [Tryout(me.folder, each) for each in order]
+    me.marker("capacity").write_text(str(schema.game.max_players + schema.game.max_spectators))
+    async with AsyncExitStack() as stack:
+        try:
+            if not me.has_saved_room:
+                await _wait_for(starting[: order.index(name)], deadline)  # so that the seats are always the same
+                await _lock(me)
+            ticket = await _read_ticket(me.folder)
+            session = Session(schema, ticket, name, listed and ticket is None, _kept_local(options))
+            await stack.enter_async_context(session.running())
+            nursery = await stack.enter_async_context(open_unwrapping_nursery())
+            stack.callback(me.mark, host=False)
+            stack.callback(nursery.cancel_scope.cancel)
+            nursery.start_soon(_publish, me, session.link, ticket is None)
+            while ticket is None and not session.link.is_closed:  # the next player needs the ticket
+                await trio.sleep(POLL_S)
+                ticket = await _read_ticket(me.folder)
+        finally:
+            me.mark(entering=False, expected=False)
+        await _wait_for(starting, deadline)  # or an immediate `ready` would start the match without the others
+        yield session
+
+
+async def _wait_for(players: Sequence[Tryout], deadline: float) -> None:
+    """Wait until these players are in the room. After the deadline, skip those who have not asked for a room."""
+    while missing := [each for each in players if each.marker("expected").exists()]:
+        for player in missing:
+            if trio.current_time() > deadline and not player.marker("capacity").exists():
+                player.mark(expected=False)
+        await trio.sleep(POLL_S)
+
+
+async def _lock(me: Tryout) -> None:
+    """Wait until only this player is entering, so that two players never both create a room."""
+    while True:
+        me.mark(entering=True)
+        if list(me.folder.glob("*.entering")) == [me.marker("entering")]:
+            return
+        me.mark(entering=False)
+        await trio.sleep(POLL_S)
+
+
+async def _read_ticket(folder: Path) -> str | None:
+    """Return the room's ticket, or None if there is no room yet, or if all of its players have left it."""
+    while any(Tryout(folder, each).has_saved_room for each in os.listdir(folder) if "." not in each):
+        try:
+            return (folder / "ticket").read_text()
+        except FileNotFoundError:
+            break
+        except PermissionError:  # on Windows, while the host replaces the file
+            await trio.sleep(POLL_S)
+    return None
+
+
+async def _publish(me: Tryout, link: Link, is_creator: bool) -> NoReturn:
+    published = ""
+    while True:
+        me.mark(host=link.is_host, safe=link.survives_crash)
+        if (link.is_host or (is_creator and not published)) and link.ticket not in ("", published):
+            with suppress(OSError):  # on Windows, while another player reads the file
+                me.marker("tmp").write_text(link.ticket)
+                me.marker("tmp").replace(me.folder / "ticket")
+                published = link.ticket
+        await trio.sleep(POLL_S)
+
+
+def _kept_local(options: dict[str, Any]) -> dict[str, Any]:
+    """Use only loopback, which causes no firewall prompt, unless the program has its own network options."""
+    if options.get("port"):  # only one of the players could open it
+        options = {**options, "port": 0}
+    if any(options.get(each) for each in ("bind", "relay", "addresses", "transport", "surroundings")):
+        return options
+    settings = replace(options.get("settings") or default_settings(), lan_discovery=False, port_mapping=False)
+    surroundings = failover.Surroundings(open_rendezvous=_NoLan)
+    return {**options, "bind": "127.0.0.1", "relay": "", "settings": settings, "surroundings": surroundings}
+
+
+class _NoLan:
+    """Replaces the sockets for short codes, which listen on all interfaces. The room still has a code to show."""
+
+    def __init__(self, bind: str, *, hears_calls: bool) -> None: ...
+    def send(self, data: bytes, address: object) -> None: ...
+    def call(self, data: bytes) -> None: ...
+    def receive_nowait(self) -> None: ...
+    def close(self) -> None: ...
+
+    async def wait_readable(self) -> None:
+        await trio.sleep_forever()
