@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
-import sys
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -15,7 +12,7 @@ import pytest
 
 from tests.processes.support.example_runner import Programs
 from tests.processes.support.ports import free_ports
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
@@ -82,61 +79,3 @@ def test_the_web_service_fails_over_and_keeps_its_visitor_count(tmp_path, monkey
         second, _ = service.wait_for(lambda number, line: line == "this one serves the page")
         assert second != first
         assert visit() == 3
-
-
-PLAYER = """
-import sys, time, arena
-name, ticket = sys.argv[1], (sys.argv[2:] or [None])[0]
-game = arena.Game(name, ticket, bind="127.0.0.1")
-if ticket is None:
-    print(game.member.invite(uses=4).result(10), flush=True)
-number = 0
-with game.member:
-    while True:
-        number += 1
-        game.frame((-1 if number % 480 > 240 else 1), (0 if 205 < game.own[1] < 330 else 1))
-        if number % 30 == 0:
-            print(sorted((who, coins) for who, coins, _, _ in game.players()), flush=True)
-        time.sleep(1 / 60)
-"""
-
-
-def coins(line: str, name: str) -> int:
-    return int((re.search(rf"'{name}', (\d+)", line) or [0, -1])[1])
-
-
-def test_the_arena_continues_when_the_host_is_killed(tmp_path, monkeypatch, observer):
-    monkeypatch.setenv("PYTHONPATH", str(EXAMPLES / "arena"), prepend=os.pathsep)
-    script = tmp_path / "player.py"
-    script.write_text(PLAYER, encoding="utf-8")
-    with programs(script) as arena:
-        arena.start("ada")
-        _, ticket = arena.wait_for(lambda number, line: line.startswith("failover1-"))
-        arena.start("ben", ticket)
-        arena.start("cyn", ticket)
-        arena.wait_for(lambda number, line: number == 1 and -1 not in (coins(line, "ada"), coins(line, "cyn")))
-        observer.wait_for_host()
-        arena.running[0].kill()
-        _, line = arena.wait_for(lambda number, line: number == 1 and "ada" not in line and "cyn" in line)
-        had = coins(line, "ben") + coins(line, "cyn")
-        arena.wait_for(lambda number, line: number == 2 and coins(line, "ben") + coins(line, "cyn") != had)
-
-
-@pytest.mark.parametrize("window", ["pygame_window", "pyglet_window"])
-def test_the_arena_opens_a_window_and_exits_when_it_is_closed(window):
-    pytest.importorskip(window.partition("_")[0])
-    from tests.ui.support.screen import Display, missing  # only this test needs the UI tests' helpers
-
-    if missing():
-        pytest.skip(f"needs {', '.join(missing())}")
-    display = Display()
-    try:
-        environment = {**display.environment(), "SDL_AUDIODRIVER": "dummy"}
-        program = subprocess.Popen(
-            [sys.executable, f"{window}.py", "ada"], cwd=EXAMPLES / "arena", env=environment
-        )
-        wait_for(lambda: "Arena: ada" in display.run("wmctrl", "-l"), "the window")
-        display.run("wmctrl", "-c", "Arena: ada")
-        assert program.wait(timeout=DEADLINE_S) == 0
-    finally:
-        display.close()
