@@ -86,6 +86,11 @@ class CallContext:
             )
         self._events.append(Emitted(self._room.event_count + len(self._events) + 1, self._stage, recipients, data))
 
+    def reset_ready(self) -> None:
+        """See `GameContext.reset_ready`."""
+        groups = self._room.players, self._room.spectators
+        self._room = self._room.seated(*([replace(each, is_ready=False) for each in group] for group in groups))
+
     def end(self, result: object = None) -> None:
         """See `GameContext.end`."""
         self._require_match("end")

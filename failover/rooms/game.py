@@ -184,6 +184,10 @@ class GameContext(Protocol[Lobby]):
         """
         ...
 
+    def reset_ready(self) -> None:
+        """Mark everyone as not ready, so that they can agree to what a lobby move has changed."""
+        ...
+
     def end(self, result: object = None) -> None:
         """End the match when the current method returns, and cancel all timers.
 

@@ -211,12 +211,15 @@ class Referee:
     def _admit(self, newcomer: Player, plays: bool) -> None:
         if self._room.find(newcomer.id) is None:
             self._enter(newcomer)
-            self._set_watching(newcomer, not plays)
+            if not plays:
+                self._room = self._room.with_watcher(newcomer, self._game)
+            self._fill_seats()
 
     def _set_watching(self, player: Player, is_watching: bool) -> None:
-        if is_watching != (player.id in self._room.watchers):
-            change = self._room.with_watcher if is_watching else self._room.without_watcher
-            self._room = change(player, self._game)
+        if is_watching and player.id not in self._room.watchers:
+            self._room = self._room.with_watcher(player, self._game)
+        elif not is_watching and self._room.as_current(player, self._game).is_spectator:
+            self._room = self._room.without_watcher(player, self._game)
         self._fill_seats()
 
     # --- matches ---

@@ -78,9 +78,10 @@ class Room(Generic[View, Lobby, Live]):
 
     @property
     def live(self) -> dict[int, Live]:
-        """The latest value that each connected player has passed to `publish`, by seat, including this one's.
+        """The latest value that each connected player has passed to `publish`, by their seat in `players`.
 
-        A player who has published nothing is missing. The values change without `poll`, and cause no event.
+        This player is included, and one who has published nothing is missing. The values change without `poll`,
+        and cause no event.
         """
         return self._frame.decode_live(self._link.live.latest(self._link.id))
 

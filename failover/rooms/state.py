@@ -154,7 +154,7 @@ class RoomState:
         return room.updated(player)
 
     def without_watcher(self, player: Player, game: Game[Any]) -> RoomState:
-        """Return the room after a watcher has asked for a seat. Raises InvalidMove if none is free."""
+        """Return the room after a spectator has asked for a seat. Raises InvalidMove if none is free."""
         is_playing = self.phase == "playing"
         if not (self.free_seats(game) if is_playing else game.max_players - len(self.lineup(game))):
             raise InvalidMove("There is no free seat.")

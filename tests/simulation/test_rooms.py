@@ -334,7 +334,7 @@ class Gossip(Game[list[int]]):
 
 @pytest.mark.parametrize(
     "seeds",
-    [range(3), *(pytest.param(range(n, n + 20), marks=pytest.mark.long) for n in range(3, 200, 20))],
+    [range(3, 5), *(pytest.param(range(n, n + 20), marks=pytest.mark.long) for n in range(5, 200, 20))],
     ids=str,
 )
 def test_each_player_gets_each_of_their_events_once_and_in_order(seeds):

@@ -59,6 +59,7 @@ class Chess(Game[Match]):
         if ctx.player.is_spectator:
             raise InvalidMove("Take a seat first.")
         club.colors = {ctx.player.id: color}
+        ctx.reset_ready()  # the opponent has agreed only to the earlier choices
 
     @lobby_move
     def choose_time_control(self, club: Club, ctx: GameContext[Club], name: str) -> None:
@@ -67,6 +68,7 @@ class Chess(Game[Match]):
         if name not in TIME_CONTROLS:
             raise InvalidMove(f"Choose one of {', '.join(TIME_CONTROLS)}.")
         club.time_control = name
+        ctx.reset_ready()
 
     def setup(self, ctx: GameContext[Club]) -> Match:
         seconds, _ = TIME_CONTROLS[ctx.lobby.time_control]

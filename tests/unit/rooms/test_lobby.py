@@ -104,6 +104,14 @@ def test_a_faulty_lobby_move_is_explained(code, message):
     assert (room.phase, room.lobby) == ("lobby", Club())
 
 
+def test_a_lobby_move_can_make_everyone_agree_again():
+    room = LocalRoom(Faulty, TWO, start=False)
+    room.ready("Ben")
+    room.send("Ada", Faulty.run, "ctx.reset_ready()")
+    room.ready("Ada")
+    assert (room.phase, [each.is_ready for each in room.lineup]) == ("lobby", [True, False])
+
+
 @dataclass
 class Required:
     rounds: int
@@ -139,6 +147,8 @@ class Duel(League):
 def test_a_seat_that_is_given_up_goes_to_whoever_waits_for_one():
     room = LocalRoom(Duel, TWO, start=False)
     room.join("Cyn")
+    with pytest.raises(InvalidMove, match="no free seat"):
+        room.take_seat("Cyn")
     room.watch("Ada")
     assert (names(room.players), room.spectators) == (["Ben", "Cyn"], ("Ada",))
     with pytest.raises(InvalidMove, match="no free seat"):
