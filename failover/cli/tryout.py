@@ -63,6 +63,7 @@ def try_(
 
     The room is saved in a temporary folder, which is deleted on exit. Unless PROGRAM passes `relay`, `bind` or
     `addresses`, the room uses only loopback, and its code admits no other players. A fixed `port` is ignored.
+    To test a late joiner, start the programs yourself.
 
     Example: failover try --players 4 play.py NAME
     """
@@ -196,7 +197,7 @@ class Party:
             player.mark(expected=True)
         # One player goes ahead, so that a broken program prints only one traceback, and the capacity is known.
         self._start(first, order)
-        self._wait_until(lambda: _read_capacity(first) or first.name not in self._running, HEAD_START_S)
+        self._wait_until(lambda: _read_number(first) or first.name not in self._running, HEAD_START_S)
         if first.name not in self._running:
             return False
         self._fit_capacity()
@@ -212,7 +213,12 @@ class Party:
 
     def _fit_capacity(self) -> None:
         """Drop the players for whom the game has no space, as soon as that is known."""
-        self._capacity = self._capacity or max(map(_read_capacity, self._players))
+        if not self._capacity and (first := next(filter(_read_number, self._players), None)):
+            self._capacity = _read_number(first)
+            if (minimum := _read_number(first, "minimum")) > len(self._players):
+                self._report(
+                    f"A match needs {minimum} players or bots. For more players, pass --players {minimum}."
+                )
         if 0 < self._capacity < len(self._players):
             self._report(f"The game holds only {self._capacity} of the {len(self._players)} players.")
             for player in self._players[self._capacity :]:
@@ -262,7 +268,7 @@ class Party:
     def _forget(self, run: Run) -> None:
         self._print_output(run, is_complete=True)
         del self._running[run.player.name]
-        run.player.mark(expected=False, capacity=False, entering=False, host=False, safe=False)
+        run.player.mark(expected=False, capacity=False, minimum=False, entering=False, host=False, safe=False)
         assert run.process.stdin is not None
         run.writer.submit(run.process.stdin.close)
         run.writer.shutdown(wait=False)
@@ -332,8 +338,8 @@ class Party:
         self._calls.put(partial(self._on_exit, run))
 
 
-def _read_capacity(player: Tryout) -> int:
-    """Return how many people the game holds, or 0 until the player's program has asked for a room."""
+def _read_number(player: Tryout, kind: str = "capacity") -> int:
+    """Return the number in a marker file, or 0 until the player's program has asked for a room."""
     with suppress(OSError, ValueError):
-        return int(player.marker("capacity").read_text())
+        return int(player.marker(kind).read_text())
     return 0

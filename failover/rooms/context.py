@@ -10,7 +10,7 @@ from typing import Any
 
 from failover import UsageError
 from failover.rooms.conversion import Converter, encode
-from failover.rooms.game import Player, RoomRandom
+from failover.rooms.game import NO_SEAT, Player, RoomRandom
 from failover.rooms.schema import PAYLOAD_MAX, STATE_MAX, Schema
 from failover.rooms.state import Emitted, RoomState, Timer
 
@@ -108,6 +108,8 @@ class CallContext:
     def _id_of(self, recipient: object) -> bytes:
         if isinstance(recipient, Player):
             return recipient.id
+        if recipient == NO_SEAT:
+            raise UsageError("a spectator has no seat; pass the Player instead, as in to=ctx.player")
         if type(recipient) is not int or not 0 <= recipient < len(self.players):
             raise UsageError(
                 f"`to` must be a Player or a seat from 0 to {len(self.players) - 1}, got {recipient!r:.60}"

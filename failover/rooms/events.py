@@ -20,7 +20,10 @@ class StateChanged:
 
 @dataclass(frozen=True)
 class PhaseChanged:
-    """A match has started or ended."""
+    """A match has started or ended.
+
+    A player who opens a room after a match has started also gets the events of that match's phases so far.
+    """
 
     phase: str
     """The new phase: "playing" or "over"."""
@@ -237,6 +240,8 @@ def changes(before: RoomState, after: RoomState, me: bytes) -> Iterator[RoomEven
         yield PhaseChanged("playing")
     if me in after.refusals and (is_new_match or me not in before.refusals):
         yield MoveRejected("on_join", after.refusals[me])
+    if after.start_refusal not in ("", before.start_refusal):
+        yield MoveRejected("ready", after.start_refusal)
     if after.phase == "over" and (is_new_match or before.phase != "over"):
         yield PhaseChanged("over")
 

@@ -22,7 +22,7 @@ class LocalRoom(Generic[State]):
 
     The constructor seats the players and starts the match. An exception in your code is raised to the test.
     `Game.run_on_host` does not run. Where a method takes a `seat`, you can also pass a name, such as a
-    spectator's.
+    spectator's. In annotations, write `LocalRoom[YourState]`.
 
     Args:
         game: Your `Game` subclass.

@@ -56,7 +56,7 @@ CHUNK_SIZE = 60_000
 ROOM_SIZE_MAX = 4 * STATE_MAX
 """A bound on the encoded room, which also holds the timers' arguments and the result."""
 REJECTED_KEPT = 4096
-_OPTIONAL = {"watchers": [], "lobby": b"", "lobby_shape": "", "event_count": 0, "events": []}
+_OPTIONAL = {"watchers": [], "lobby": b"", "lobby_shape": "", "start_refusal": "", "event_count": 0, "events": []}
 
 
 def encode_room(room: RoomState) -> bytes:

@@ -162,10 +162,10 @@ class Referee:
 
     def _lobby_move(self, player: Player, move: Method, arguments: bytes) -> Plain | None:
         if self._room.phase == "playing" and not move.during_match:
-            raise InvalidMove("The match has already started.")
+            raise InvalidMove("That is possible only before and between matches.")
         player = self._room.as_current(player, self._game)
         value = self._call(move.name, player, move.decode_arguments_untrusted(arguments), move)
-        self._attempt(self._start_if_ready)  # `setup` may have refused the earlier choices
+        self._try_to_start()  # `setup` may have refused the earlier choices
         return value
 
     def _lobby_command(self, command: Any, player: Player) -> int | None:
@@ -173,7 +173,7 @@ class Referee:
         match command:
             case ["watch", bool(is_watching)]:
                 self._set_watching(player, is_watching)
-                self._attempt(self._start_if_ready)
+                self._try_to_start()
                 return None
             case ["list" | "start"] | ["add bot" | "remove bot" | "ban", _] if not player.is_owner:
                 raise InvalidMove("Only the room's owner can do that.")
@@ -224,6 +224,12 @@ class Referee:
 
     # --- matches ---
 
+    def _try_to_start(self) -> None:
+        """Start a match if everyone is ready. If `setup` refuses, keep the changes so far, and record why."""
+        refusal = self._attempt(self._start_if_ready)[0] or ""
+        if self._schema.lobby is not None and refusal != self._room.start_refusal:
+            self._room = replace(self._room, start_refusal=refusal)
+
     def _start_if_ready(self) -> None:
         lineup = self._room.lineup(self._game)
         people = [each for each in lineup if not each.is_bot]
@@ -237,7 +243,9 @@ class Referee:
             raise InvalidMove(f"The match needs {self._game.min_players} players, and has {len(lineup)}.")
         others = [each for each in room.people if each not in lineup]
         room = room.seated(*([replace(each, is_ready=False) for each in group] for group in (lineup, others)))
-        self._room = replace(room, phase="playing", match=room.match + 1, result=Plain(None), refusals={})
+        self._room = replace(
+            room, phase="playing", match=room.match + 1, result=Plain(None), refusals={}, start_refusal=""
+        )
         self._call("setup", None, {})
 
     def _fire_timers(self) -> None:
@@ -270,7 +278,7 @@ class Referee:
             elif known.is_connected != is_connected:
                 self._set_presence(replace(known, is_connected=is_connected))
         self._fill_seats()
-        self._attempt(self._start_if_ready)  # if `setup` fails, that must not undo the changes above
+        self._try_to_start()
 
     def _enter(self, player: Player) -> None:
         """Put a person or a bot at the end of the spectators."""

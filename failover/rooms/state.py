@@ -74,6 +74,8 @@ class RoomState:
     lobby: bytes = b""
     """The encoded instance of `Game.lobby_type`, if the game has one."""
     lobby_shape: str = ""
+    start_refusal: str = ""
+    """Why `setup` refused to start a match for which everyone is ready, in a game with a lobby."""
     event_count: int = 0
     events: tuple[Emitted, ...] = ()
     """The events of the latest change, which thus reach the members as a part of it. See `EventLog`."""

@@ -5,6 +5,7 @@ saved rooms, and these marker files for each player, which the command deletes w
 
     Ada.expected    The command has started Ada, or is about to, and she has not entered the room yet.
     Ada.capacity    Her program has asked for a room. The file contains the number of people that the game holds.
+    Ada.minimum     The number of players that a match needs. It is written before the capacity.
     Ada.entering    She is creating the room, or joining it as a new player.
     Ada.host        She is the host.
     Ada.safe        The room would survive a crash.
@@ -75,6 +76,7 @@ async def run_session(
     folder, name, order, wait_s = json.loads(value)
     me, deadline = Tryout(Path(folder), name), trio.current_time() + wait_s
     starting = [Tryout(me.folder, each) for each in order]
+    me.marker("minimum").write_text(str(schema.game.min_players))
     me.marker("capacity").write_text(str(schema.game.max_players + schema.game.max_spectators))
     async with AsyncExitStack() as stack:
         try:

@@ -189,3 +189,8 @@ def test_a_program_that_cannot_start_is_reported_once(start, program, message):
     game = start("print(", program)
     assert game.process.wait(DEADLINE_S) == 1
     assert game.output.count(message) == 1
+
+
+def test_a_game_that_needs_more_players_says_how_to_get_them(start):
+    game = start(GAME.replace("= 1, 2", "= 4, 6"), "--players", "1", "game.py")
+    game.expect("A match needs 4 players or bots. For more players, pass --players 4")

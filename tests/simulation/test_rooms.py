@@ -369,6 +369,7 @@ def test_each_player_gets_each_of_their_events_once_and_in_order(seeds):
     report = simulate(Gossip, play=play, lobby=lobby, members=4, seeds=seeds, seconds=15, settings=often)
     print(report, totals)
     assert report.tenures > len(seeds)
+    assert report.matches > len(seeds)
     assert min(totals[name] for name in ("events", "live values", "in the lobby")) > 0
 
 
@@ -381,6 +382,16 @@ class Buggy(Diary):
 def test_a_bug_in_a_move_fails_the_simulation_with_its_seed():
     with pytest.raises(Violation, match=r"seed 0: .*Buggy\.divide raised ZeroDivisionError"):
         simulate(Buggy, play=lambda room, rng: room.send(Buggy.divide), seeds=[0])
+
+
+class Refusing(Diary):
+    def setup(self, ctx):
+        raise InvalidMove("The teams are uneven.")
+
+
+def test_a_simulation_without_a_match_does_not_pass_silently():
+    with pytest.warns(UserWarning, match="no match started"):
+        assert simulate(Refusing, seeds=[0], seconds=3).matches == 0
 
 
 def test_an_async_player_is_refused_because_it_would_never_run():

@@ -37,6 +37,8 @@ class SimulatedRoom:
     def __init__(self, game: type[Game[Any]], play: Act | None, members: int, lobby: Act | None = None) -> None:
         self._schema, self._play, self._lobby = schema_of(game), play, lobby
         self._bugs: list[tuple[str, Exception]] = []
+        self.matches = 0
+        """How many matches have started in the current run, as far as the players have seen."""
         self.members = min(max(members, game.min_players), game.max_players + game.max_spectators)
         """The requested number of members, adjusted to the game's limits."""
 
@@ -65,8 +67,8 @@ class SimulatedRoom:
 
     @contextmanager
     def seeded(self, seed: int) -> Iterator[None]:
-        """Seed the `random` module for one run, so that the seed also replays a game that uses it."""
-        previous = random.getstate()
+        """Begin a run. Seed the `random` module, so that the seed also replays a game that uses it."""
+        previous, self.matches = random.getstate(), 0
         random.seed(seed)
         try:
             yield
@@ -97,6 +99,7 @@ class SimulatedRoom:
                 await trio.sleep(rng.uniform(*ACT_EVERY_S))
                 self._raise_bug()
                 room._refresh()  # unlike `poll`, this leaves the events for `play`
+                self.matches = max(self.matches, room.match)
                 if room.phase == "playing" and room.seat is not None:
                     if self._play is not None:
                         self._play(room, rng)

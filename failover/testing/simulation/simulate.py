@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import nullcontext
@@ -41,6 +42,8 @@ class Report:
     """Number of committed log entries, including the library's internal entries."""
     happened: Counter[str] = field(default_factory=Counter)
     """How often each fault and event occurred, such as crashes, partitions, elections, snapshots and joins."""
+    matches: int = 0
+    """Number of matches that started, for a `Game`. If there were none, `simulate` issues a warning."""
 
     def add(self, outcome: TrialResult) -> None:
         """Add the statistics of one run to the report."""
@@ -87,7 +90,8 @@ def simulate(
     To test a game that is written with `failover.rooms`, pass its `Game` class. The simulated players then get
     ready for every match, and an exception in the game's code fails the run. In that case, `play` is a plain
     function. It is called a few times per second during a match, with the player's `Room` and a `random.Random`.
-    `check` receives the game's state, and `members` is adjusted to the game's limits.
+    `check` receives the state of the latest match, if one has started. To check the lobby, read `room.lobby` in
+    `play` or `lobby`. `members` is adjusted to the game's limits.
 
     A game need not be deterministic, but its seeds replay exactly only if it does not depend on the system clock.
     The `random` module is seeded for each run.
@@ -182,6 +186,13 @@ def simulate(
                 "module, read a system clock, or iterate over a set"
             )
         report.add(outcome)
+        report.matches += room.matches if room else 0
+    if room is not None and report.runs and not report.matches:
+        warnings.warn(
+            "no match started, so `play` and `check` were never called; make choices in `lobby` that `setup` "
+            "accepts, use more seeds, or set `members` above min_players",
+            stacklevel=2,
+        )
     return report
 
 

@@ -87,7 +87,7 @@ class Undeclared(Diary):
         (Script, "for _ in range(257): ctx.emit('')", "at most 256 events"),
         (Script, "for _ in range(2): ctx.emit('x' * 40_000)", "60,000 bytes in all"),
         (Script, "ctx.emit('', to=2)", "seat from 0 to 1, got 2"),
-        (Script, "ctx.emit('', to=-1)", "seat from 0 to 1, got -1"),
+        (Script, "ctx.emit('', to=-1)", "a spectator has no seat"),
         (Script, "ctx.emit('', to='Ben')", "seat from 0 to 1, got 'Ben'"),
         (Undeclared, "ctx.emit(Said('', ''))", "event is a Said.*; set Undeclared.event_type"),
     ],

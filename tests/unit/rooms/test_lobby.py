@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from failover import NotAdmitted, UsageError, WrongVersion
-from failover.rooms import InvalidMove, LocalRoom, PlayerChanged, lobby_move, move, saved_rooms
+from failover.rooms import InvalidMove, LocalRoom, MoveRejected, PlayerChanged, lobby_move, move, saved_rooms
 from failover.rooms.link import Link
 from tests.unit.rooms.support.games import Club, Diary, League
 
@@ -40,7 +40,7 @@ def test_setup_sees_the_choices_and_the_lobby_outlasts_the_match():
 
 def test_only_a_move_that_says_so_changes_the_lobby_during_a_match():
     room = LocalRoom(League, TWO)
-    with pytest.raises(InvalidMove, match="already started"):
+    with pytest.raises(InvalidMove, match="only before and between matches"):
         room.send(0, League.choose, "red")
     room.send(0, League.chat, "hello")
     assert room.lobby == Club(chat=["hello"])
@@ -59,6 +59,7 @@ def test_setup_can_refuse_the_choices_and_the_match_starts_once_they_are_correct
         room.send(seat, League.choose, "red")
         room.ready(seat)
     room.leave(2)  # everyone is ready now
+    assert MoveRejected("ready", "Someone must play blue.") in room.poll(1)
     with pytest.raises(InvalidMove, match="Someone must play blue"):
         room.start()
     room.send(1, League.choose, "blue")
