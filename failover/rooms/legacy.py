@@ -93,9 +93,6 @@ class LegacyReferee(Referee):
         self._enter(Player(NO_SEAT, name[:64], b"bot %d" % self._index, is_bot=True))
         self._fill_seats()
 
-    def _update_members(self, members: list[tuple[bytes, str, bool]]) -> None:
-        super()._update_members([each for each in members if each[2] or self._room.find(each[0])])
-
     def _set_presence(self, player: Player) -> None:
         self._room = self._room.updated(player)
         self._notify_game("on_reconnect" if player.is_connected else "on_disconnect", player.seat)

@@ -344,8 +344,11 @@ class Link:
         if command[0] == "move":  # only now is it known whether an earlier `start` or `ready` was accepted
             moves = [[max(call.command[1], self._asked_match, 1), *call.command[2:]] for call in calls]
             command = ["batch", moves] if len(moves) > 1 else ["move", *moves[0]]
+        error: str | None = MUST_UPDATE
+        value: object = None
         try:
-            error, value = await self._request(member, encode(command))
+            if command[0] != "watch" or member.state.is_current:
+                error, value = await self._request(member, encode(command))
         except BaseException:
             for call in calls:
                 self.events.append(MoveRejected(call.name, "The connection ended before the move was confirmed."))
@@ -353,8 +356,6 @@ class Link:
             self._forget(len(calls))
             raise
         self._publish(member.state.room)
-        if command[0] == "watch" and not member.state.is_current:
-            error = MUST_UPDATE
         outcomes = cast(list[Any], value) if len(calls) > 1 and error is None else [(error, value)] * len(calls)
         for call, outcome in zip(calls, outcomes, strict=False):  # the host may have run only the first few
             self._complete(call, member.state.room, *outcome)
@@ -401,6 +402,8 @@ class Link:
             except WrongVersion as error:
                 self.on_misfit(error)
                 return
+        if room.is_legacy and room.event_count and not (previous and previous[0].event_count):
+            log.warning("ctx.emit has no effect until every player has opened this room with the newer library")
         if previous is None or previous[0] is not room:
             self.latest = room, self.clock(), self._runs
             if previous is None or (previous[0].revision, previous[2]) != (room.revision, self._runs):

@@ -16,8 +16,8 @@ This is protocol 3; `legacy` has protocol 1. The members agree on the protocol t
 the library raises only when every member supports the new one. It is `Game.version` under protocol 1. From
 protocol 2 on, it is `GAME_VERSION_MAX` plus the protocol, and `Game.version` is part of the room's state instead.
 
-Protocol 3 adds the commands "batch", "enter" and "watch", and the room's fields in `_OPTIONAL`. A field is left
-out while it has its default, so a room that uses none of them is encoded as under protocol 2.
+Protocol 3 adds the commands "absent", "batch", "enter" and "watch", and the room's fields in `_OPTIONAL`. A field
+is left out while it has its default, so a room that uses none of them is encoded as under protocol 2.
 """
 
 from __future__ import annotations
@@ -56,7 +56,15 @@ CHUNK_SIZE = 60_000
 ROOM_SIZE_MAX = 4 * STATE_MAX
 """A bound on the encoded room, which also holds the timers' arguments and the result."""
 REJECTED_KEPT = 4096
-_OPTIONAL = {"watchers": [], "lobby": b"", "lobby_shape": "", "start_refusal": "", "event_count": 0, "events": []}
+_OPTIONAL = {
+    "watchers": [],
+    "absent_members": 0,
+    "lobby": b"",
+    "lobby_shape": "",
+    "start_refusal": "",
+    "event_count": 0,
+    "events": [],
+}
 
 
 def encode_room(room: RoomState) -> bytes:
@@ -158,8 +166,8 @@ class RoomMachine:
 
     @property
     def max_members(self) -> int:
-        """How many people the room can hold right now."""
-        return max(1, self.room.capacity(self._game))
+        """How many people the room can hold right now, plus the members that do not count as people."""
+        return max(1, self.room.capacity(self._game)) + self.room.absent_members
 
     def refuse_joiner(self, name: str, oldest_version: int, version: int) -> str | None:
         """Return why this newcomer cannot join, or None. `oldest_version` is the joiner's `Game.version`."""

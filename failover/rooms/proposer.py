@@ -17,10 +17,11 @@ from __future__ import annotations
 import itertools
 import logging
 import math
+from collections.abc import Sequence
 
 import trio
 
-from failover import Host, MemberPresence, Overloaded, Request, WrongVersion
+from failover import Host, Overloaded, Request, WrongVersion
 from failover.rooms.conversion import decode_untrusted, encode
 from failover.rooms.game import RoomRandom
 from failover.rooms.machine import (
@@ -42,7 +43,7 @@ log = logging.getLogger("failover")
 
 RETRY_S = 0.05
 ENTRY_S = 5.0
-"""After this long, a newcomer who failed before entering becomes a disconnected spectator, who holds no place."""
+"""How long a place is kept for a newcomer who was admitted, but is disconnected and has not entered the room."""
 BATCH_SHARE, BATCH_MIN_S, BATCH_MAX_S = 0.2, 0.001, 0.02
 """A batch of moves may take this share of the time since its sender's previous request, within these limits.
 
@@ -66,8 +67,7 @@ class Proposer:
         self._members: object = None
         """The member list that was proposed last, or None if this host has proposed nothing yet."""
         self._served_at: dict[bytes, float] = {}
-        self._admitted_at: dict[bytes, float] = {}
-        """When this host first saw each member that has not entered the room."""
+        self._absent_since: dict[bytes, float] = {}
 
     async def answer(self, request: Request) -> None:
         """Run a player's command, and propose its change.
@@ -116,25 +116,22 @@ class Proposer:
         if host.state.last_rejected != self._last_rejected or (self._working is None and is_agreed):
             await self._start_from_committed_state()
         # This comes before every command, so that a player's return precedes their first command.
-        members = self._list_members()
+        members = [(each.id, each.name, each.is_connected) for each in host.members if not each.is_witness]
+        if self._working is not None and self._is_current:
+            entered = {each.id for each in self._working[0].people}
+            await self._count_absent([each[0] for each in members if each[0] not in entered and not each[2]])
+            members = [each for each in members if each[0] in entered]
         if members != self._members:
             await self._propose(encode(["members", members]))
             self._members = members
 
-    def _list_members(self) -> list[tuple[bytes, str, bool]]:
-        """Return the argument of the "members" command, without the newcomers who are about to enter."""
-        members = [each for each in self._host.members if not each.is_witness]
-        if self._working is not None:
-            entered, now = {each.id for each in self._working[0].people}, self._host.time
-            self._admitted_at = {m.id: self._admitted_at.get(m.id, now) for m in members if m.id not in entered}
-
-            def is_due(member: MemberPresence) -> bool:
-                if member.is_connected:
-                    return not self._is_current
-                return now - self._admitted_at[member.id] >= ENTRY_S
-
-            members = [each for each in members if each.id in entered or is_due(each)]
-        return [(each.id, each.name, each.is_connected) for each in members]
+    async def _count_absent(self, members: Sequence[bytes]) -> None:
+        """Record how many of these disconnected newcomers have been disconnected for `ENTRY_S`."""
+        now = self._host.time
+        self._absent_since = {each: self._absent_since.get(each, now) for each in members}
+        count = sum(now - since >= ENTRY_S for since in self._absent_since.values())
+        if self._working is not None and count != self._working[0].absent_members:
+            await self._propose(encode(["absent", count]))
 
     async def _start_from_committed_state(self) -> None:
         host = self._host

@@ -4,6 +4,7 @@ A command is a CBOR array:
 
     From the host       ["members", [[id, name, is_connected], ...]]    who is in the cluster
                         ["enter", id, name, plays]                      a newcomer; see `Proposer.answer`
+                        ["absent", count]                               see `RoomState.absent_members`
                         ["tick"]                                        fires the timers that are due
                         ["bot", seat, match, name, arguments]           a move from `Game.run_on_host`
     From a player       ["tick"], ["ready", is_ready], ["watch", is_watching], ["move", match, name, arguments]
@@ -116,6 +117,9 @@ class Referee:
             case ["enter", bytes(member), str(name), bool(plays)] if sender is None:
                 self._admit(Player(NO_SEAT, name, member), plays)
                 return None
+            case ["absent", int(count)] if sender is None:
+                self._room = replace(self._room, absent_members=count)
+                return None
             case ["batch", list(moves)] if moves:
                 return self._batch(moves, sender)
             case ["bot", int(seat), int(match), str(name), bytes(arguments)] if sender is None:
@@ -137,6 +141,7 @@ class Referee:
         size = 0
         for move in moves[:BATCH_MAX]:
             before = self._room
+            self._fire_timers()  # the previous move may have started one that is due at once
             outcome = self._attempt(self._dispatch, ["move", *move] if type(move) is list else None, sender)
             if (size := size + len(encode(outcome))) > PAYLOAD_MAX and outcomes:  # the reply would be too large
                 self._room = before
@@ -273,9 +278,9 @@ class Referee:
             self._remove(self._sender(member))
         for member, name, is_connected in members:
             known = self._room.find(member)
-            if known is None:
-                self._enter(Player(NO_SEAT, name, member, is_connected))
-            elif known.is_connected != is_connected:
+            if known is None and is_connected:
+                self._enter(Player(NO_SEAT, name, member))
+            elif known is not None and known.is_connected != is_connected:
                 self._set_presence(replace(known, is_connected=is_connected))
         self._fill_seats()
         self._try_to_start()

@@ -71,6 +71,8 @@ class RoomState:
     """The names of the people who were kicked from a listed room."""
     watchers: tuple[bytes, ...] = ()
     """The ids of the people who do not want a seat. After a match, they can still be in `players`."""
+    absent_members: int = 0
+    """How many members of the cluster failed before they entered the room. They hold no place in it."""
     lobby: bytes = b""
     """The encoded instance of `Game.lobby_type`, if the game has one."""
     lobby_shape: str = ""

@@ -369,7 +369,7 @@ def test_each_player_gets_each_of_their_events_once_and_in_order(seeds):
     report = simulate(Gossip, play=play, lobby=lobby, members=4, seeds=seeds, seconds=15, settings=often)
     print(report, totals)
     assert report.tenures > len(seeds)
-    assert report.matches > len(seeds)
+    assert report.matches >= len(seeds)
     assert min(totals[name] for name in ("events", "live values", "in the lobby")) > 0
 
 

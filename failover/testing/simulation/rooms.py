@@ -25,8 +25,8 @@ from failover.testing.simulation.world import Program
 ACT_EVERY_S = (0.1, 0.5)
 GATHER_S = 2.0
 """How long the players wait for a full lobby before they are ready, so that the first match includes everyone."""
-READY_CHANCE = 0.3
-"""The probability that a player gets ready after a call of `lobby`, so that most players make several choices."""
+CHOICES_MAX, LATE_CHOICE_CHANCE = 4, 0.1
+"""A player calls `lobby` a few times before getting ready, and rarely later, because it may reset readiness."""
 
 Act = Callable[[Room[Any], random.Random], object]
 
@@ -94,7 +94,7 @@ class SimulatedRoom:
             nursery.start_soon(link.run, member)
             with trio.move_on_after(GATHER_S):
                 await link.wait_until(lambda: link.latest and len(link.latest[0].people) >= self.members)
-            ready = None
+            ready, seen_stage, choices_left = None, -1, 0
             while True:
                 await trio.sleep(rng.uniform(*ACT_EVERY_S))
                 self._raise_bug()
@@ -105,8 +105,13 @@ class SimulatedRoom:
                         self._play(room, rng)
                     continue
                 if self._lobby is not None and room.phase != "connecting":
-                    self._lobby(room, rng)
-                    if rng.random() > READY_CHANCE:
+                    stage = room._frame.room.stage
+                    was_refused = ready is not None and ready.done() and ready.exception() is not None
+                    if was_refused or seen_stage != stage:
+                        ready, seen_stage, choices_left = None, stage, rng.randint(1, CHOICES_MAX)
+                    if room.phase == "playing" or choices_left > 0 or rng.random() < LATE_CHOICE_CHANCE:
+                        choices_left -= 1
+                        self._lobby(room, rng)
                         continue
                 if room.phase in ("lobby", "over") and (ready is None or ready.done()):
                     ready = room.ready()

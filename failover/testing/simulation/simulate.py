@@ -107,8 +107,8 @@ def simulate(
         serve: The server function, which runs on the host. If None, the host proposes every request as it arrives.
         play: An async function that simulates one player. It receives the `Member` and a `random.Random`, and is
             cancelled when the process exits. If it raises any exception other than `Closed`, the run fails.
-        lobby: For a `Game`, a function like `play` that is called whenever the player is not in a match: before
-            and between matches, and while watching one. Use it for lobby moves.
+        lobby: For a `Game`, a function like `play` that is called while the player is not in a match: a few times
+            before each one, again if `setup` refuses to start it, and while watching one. Use it for lobby moves.
         check: Called with the state machine of each healthy member at the end of a run. It should raise an
             exception if the state is wrong.
         members: The initial number of members.

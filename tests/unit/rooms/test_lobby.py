@@ -239,6 +239,8 @@ async def test_a_joiner_who_crashes_before_entering_does_not_keep_the_place(part
     await trio.sleep(15)
     ben = await party.open(game, "Ben", ada.room.code)
     assert names(ben.room.players) == TWO
+    await ada.until(lambda room: len(room.players) == 2)
+    assert ada.seen(PlayerChanged) == [PlayerChanged("joined", "Ben", 1)]
 
 
 @in_virtual_time

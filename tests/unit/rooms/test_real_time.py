@@ -164,6 +164,16 @@ async def test_each_move_of_a_batch_has_its_own_outcome_whatever_the_sizes(party
     assert ben.room.view.lines == list("abcde")
 
 
+def test_a_timer_that_is_due_at_once_fires_between_the_moves_of_a_batch():
+    driver = Driver(Diary)
+    alarm, write = (
+        [1, "set_alarm", encode({"seconds": 0.0, "label": "now"})],
+        [1, "write", encode({"text": "next"})],
+    )
+    driver.apply(["batch", [alarm, write, alarm, write]])
+    assert driver.state.lines == ["ring now", "Ada: next"] * 2
+
+
 @pytest.mark.parametrize("moves", [[], [None], [[1, "write"]], [["batch", []]], 7])
 @pytest.mark.parametrize("is_legacy", [False, True])
 def test_a_malformed_batch_changes_nothing(moves, is_legacy):

@@ -11,10 +11,21 @@ import trio
 
 import failover
 from failover import NotAdmitted, WrongVersion
-from failover.rooms import Game, InvalidMove, OutOfSync, RoomClosed, move, saved, saved_rooms, session, timer
-from failover.rooms.machine import RoomMachine
+from failover.rooms import (
+    Game,
+    InvalidMove,
+    MoveRejected,
+    OutOfSync,
+    RoomClosed,
+    move,
+    saved,
+    saved_rooms,
+    session,
+    timer,
+)
+from failover.rooms.machine import CHANGES_VERSION, RoomMachine
 from tests.unit.api.programs.make_rooms import ROLLS, Dice, Table, describe
-from tests.unit.rooms.support.games import Diary, OpenDiary
+from tests.unit.rooms.support.games import Diary, League, OpenDiary, SecretDiary
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
 
@@ -280,6 +291,25 @@ def open_old(party, monkeypatch):
 
 def is_legacy(laptop):
     return laptop.room._link.latest[0].is_legacy
+
+
+@pytest.mark.parametrize("version", [Diary.version, CHANGES_VERSION], ids=["protocol 1", "protocol 2"])
+async def test_no_one_can_choose_to_watch_until_every_member_has_updated(party, monkeypatch, version):
+    with monkeypatch.context() as patch:
+        patch.setattr(RoomMachine, "version", version)
+        ada = await party.open(SecretDiary, "Ada")
+    ben = await party.open(SecretDiary, "Ben", ada.room.code, plays=False)
+    with pytest.raises(InvalidMove, match="must update"):
+        await ben.room.watch()
+    await ben.room.ready()
+    assert ([each.move for each in ben.seen(MoveRejected)], len(ben.room.lineup)) == (["watch", "watch"], 2)
+
+
+async def test_events_in_a_room_of_protocol_1_cause_a_warning(party, open_old, caplog):
+    ada = await open_old(type("Solo", (League,), {"min_players": 1}), "Ada")
+    await ada.room.start()
+    await ada.room.send(League.announce, "again")
+    assert caplog.text.count("ctx.emit has no effect") == 1
 
 
 async def test_a_room_changes_protocol_when_its_last_old_member_has_updated(party, open_old):
