@@ -152,7 +152,8 @@ class Player:
         return {"is_host": room.is_host}
 
     def play(self, duration_s: float) -> dict[str, Any]:
-        room, began = self._room, time.monotonic()
+        room = self._room
+        began = time.monotonic() + (room.seat or 0) * FRAME_S / len(NAMES)  # real players' frames are not in step
         replies: list[Reply[None]] = []
         latencies: list[float] = []
         ages, gaps = [], [0.0] * len(NAMES)
