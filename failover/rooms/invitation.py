@@ -15,7 +15,7 @@ from failover.rooms.state import RoomState
 
 POLL_S, FIRST_POLL_S = 0.25, 0.02
 TITLE_NAME_MAX = 16
-RELAY_POLL_S, OUTAGE_POLLS = 1.0, 3
+RELAY_POLL_S, OUTAGE_POLLS = 1.0, 5
 """An outage is announced only after this many polls, because a relay's restart needs no attention."""
 
 

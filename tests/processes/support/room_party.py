@@ -160,8 +160,11 @@ class Party(ExitStack):
         for name in self.running:
             self.wait_until(name, lambda status: not status["is_paused"])
         self.check_history()
-        events = {"Paused", "Resumed"}  # a broken link also causes a warning that the relay does not respond
-        wait_for(lambda: {kind for _, kind, _ in self.alarms()} - {"warning"} == events, self._describe)
+        events, about_relay = (
+            {"Paused", "Resumed"},
+            {"warning", "ReachChanged"},
+        )  # a broken link can cut it off too
+        wait_for(lambda: {kind for _, kind, _ in self.alarms()} - about_relay == events, self._describe)
 
     def check_history(self) -> int:
         """Check that all running players see one history, with every confirmed move once. Return its length."""
