@@ -45,9 +45,10 @@ def test_the_sidecar_hands_over_and_exits_once_its_game_and_its_parent_are_gone(
     observer.wait_for_host(voters=2)
     running.process.stdin.close()
     assert game.ask("request", body="the starter alone is gone")["type"] == "command"
-    since = len(other.heard)
     game.close()
-    assert other.hear("host_changed", since)["reason"] == "handed over"
+    # The message about the first host may still be unread.
+    change = other.hear(lambda message: message["type"] == "host_changed" and message["reason"] != "founded")
+    assert change["reason"] == "handed over"
     assert running.process.wait(DEADLINE_S) == 0
 
 
