@@ -3,13 +3,39 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 import socket
 import sys
 from contextlib import suppress
+from enum import IntEnum, auto
 from functools import lru_cache
 from typing import Any
 
 import psutil
+
+# Interface names on Linux and macOS start with the driver's prefix. On Windows, they contain the product's name.
+_TUNNEL_NAME = re.compile(
+    r"^(u?tun|tap|wg|zt|feth|ham\d|ppp|ipsec|gpd|cscotun|nebula|wwan|cellular)"
+    r"|vpn|tailscale|zerotier|hamachi|wireguard|wintun|nordlynx|mullvad|proton|warp",
+    re.IGNORECASE,
+)
+_VIRTUAL_NAME = re.compile(
+    r"^(docker|podman|br-|bridge\d{3}|virbr|lx[cd]br|incusbr|mpqemubr|cni|flannel|veth|vboxnet|vnic|waydroid)"
+    r"|vmnet|virtualbox",
+    re.IGNORECASE,
+)
+_VIRTUALBOX_IP = "192.168.56.1"  # Windows may call this adapter just "Ethernet 2"
+_MACOS_HOTSPOT_IP = "192.168.2.1"  # Internet Sharing uses the same interface names as virtual machines
+
+
+class _Link(IntEnum):
+    """What an interface connects to, starting with what a phone is most likely to reach."""
+
+    LAN = auto()
+    LINK_LOCAL = auto()
+    TUNNEL = auto()
+    VIRTUAL = auto()
+    LOOPBACK = auto()
 
 
 def routed_ips(families: list[socket.AddressFamily]) -> list[str]:
@@ -33,7 +59,7 @@ def interface_ips(families: list[socket.AddressFamily]) -> list[str]:
     routed = routed_ips(families)
     found: dict[str, tuple[bool, bool, int]] = {}
     unrouted: dict[str, tuple[bool, bool, int]] = {}
-    for entry in _active_addresses():
+    for _, entry in _active_addresses():
         if entry.family not in families:
             continue
         ip = ipaddress.ip_address(entry.address.partition("%")[0])
@@ -47,10 +73,43 @@ def interface_ips(families: list[socket.AddressFamily]) -> list[str]:
     return sorted(found, key=lambda text: found[text])
 
 
+def lan_ips() -> list[str]:
+    """Return one or two IPv4 addresses that a phone on the same Wi-Fi can probably reach, best first.
+
+    The default route's address precedes that of this computer's own hotspot, because the hotspot's clients can
+    usually reach both. Without a LAN, the result is the best other address, or 127.0.0.1 as a last resort.
+    """
+    routed = routed_ips([socket.AF_INET])
+    try:
+        addresses = _active_addresses()
+    except (OSError, RuntimeError):  # listing can fail while a VPN connects or disconnects
+        return routed or ["127.0.0.1"]
+    links = {
+        entry.address: _classify(name, entry, is_routed=entry.address in routed)
+        for name, entry in addresses
+        if entry.family == socket.AF_INET and not ipaddress.IPv4Address(entry.address).is_unspecified
+    }
+    ranked = sorted(links, key=lambda ip: (links[ip], ip not in routed))
+    return [ip for ip in ranked if links[ip] is _Link.LAN][:2] or ranked[:1] or ["127.0.0.1"]
+
+
+def _classify(name: str, entry: Any, *, is_routed: bool) -> _Link:
+    ip = ipaddress.IPv4Address(entry.address)
+    if ip.is_loopback:
+        return _Link.LOOPBACK
+    if entry.ptp or entry.netmask == "255.255.255.255" or _TUNNEL_NAME.search(name):
+        return _Link.TUNNEL
+    # A bridge that holds the default route includes the physical adapter, as Hyper-V's external switch does.
+    is_virtual = _VIRTUAL_NAME.search(name) or entry.address == _VIRTUALBOX_IP
+    if is_virtual and not is_routed and entry.address != _MACOS_HOTSPOT_IP:
+        return _Link.VIRTUAL
+    return _Link.LINK_LOCAL if ip.is_link_local else _Link.LAN
+
+
 def ipv4_networks(bind: str) -> list[tuple[str, str | None]]:
     """Return the local IPv4 addresses that match `bind`, each with its network's broadcast address, if any."""
     found: list[tuple[str, str | None]] = []
-    for entry in _active_addresses():
+    for _, entry in _active_addresses():
         if entry.family == socket.AF_INET and bind in ("0.0.0.0", entry.address):  # noqa: S104  # not a bind
             # psutil reports no broadcast address on Windows, so derive it from the netmask.
             host_bits = int(ipaddress.IPv4Address(entry.netmask)) ^ 0xFFFF_FFFF if entry.netmask else 0
@@ -59,8 +118,8 @@ def ipv4_networks(bind: str) -> list[tuple[str, str | None]]:
     return found
 
 
-def _active_addresses() -> list[Any]:
-    """Return psutil's record of each address on an active interface.
+def _active_addresses() -> list[tuple[str, Any]]:
+    """Return the interface's name and psutil's record for each address on an active interface.
 
     On Windows, psutil holds the GIL for many milliseconds while it lists the adapters (psutil issue 2695), so
     polling would make the game stutter. `getaddrinfo` releases the GIL, and returns all local addresses for an
@@ -74,14 +133,14 @@ def _active_addresses() -> list[Any]:
 
 
 @lru_cache(maxsize=1)
-def _cached_listing(key: object) -> list[Any]:
+def _cached_listing(key: object) -> list[tuple[str, Any]]:
     return _list_addresses()
 
 
-def _list_addresses() -> list[Any]:
+def _list_addresses() -> list[tuple[str, Any]]:
     interfaces = psutil.net_if_addrs()
     try:
         up = {name for name, stats in psutil.net_if_stats().items() if stats.isup}
     except (FileNotFoundError, PermissionError):  # on Linux, this call reads /proc, which a sandbox may hide
         up = set(interfaces)
-    return [entry for name, entries in interfaces.items() if name in up for entry in entries]
+    return [(name, entry) for name, entries in interfaces.items() if name in up for entry in entries]

@@ -66,7 +66,7 @@ def test_windows_adapters_are_listed_again_only_after_an_address_has_changed(mon
     monkeypatch.setattr(
         socket, "getaddrinfo", lambda *_: [(0, 0, 0, "", (each.address, 0)) for (each,) in adapters.values()]
     )
-    assert local_ips() == local_ips() and psutil.net_if_addrs.call_count == 1
+    assert local_ips() == local_ips() and interfaces.lan_ips() and psutil.net_if_addrs.call_count == 1
     adapters["vpn"] = adapter("100.64.0.2")  # this leaves the default route unchanged
     assert "100.64.0.2" in local_ips()
 
@@ -79,3 +79,78 @@ def test_a_query_is_broadcast_on_each_network(adapters):
         sockets.call(b"query")
     targets = [call.args[1] for call in sockets._send.mock_calls if call.args[1] != DISCOVERY_GROUP]
     assert targets == ["127.255.255.255", "169.254.255.255", "192.168.7.255", "255.255.255.255"]
+
+
+WINDOWS = {
+    "vEthernet (WSL (Hyper-V firewall))": adapter("172.22.16.1", "255.255.240.0"),
+    "vEthernet (Default Switch)": adapter("172.30.48.1", "255.255.240.0"),
+    "Ethernet 2": adapter("192.168.56.1"),
+    "VMware Network Adapter VMnet8": adapter("192.168.220.1"),
+    "Hamachi": adapter("25.14.3.9", "255.0.0.0"),
+    "Radmin VPN": adapter("26.7.7.7", "255.0.0.0"),
+    "ZeroTier One [8056c2e21c000001]": adapter("10.147.17.4"),
+    "OpenVPN Wintun": adapter("10.8.0.6"),
+    "office": adapter("10.66.0.2", "255.255.255.255"),  # WireGuard names the adapter after its file
+    "Bluetooth Network Connection": adapter("169.254.20.1", "255.255.0.0"),
+    "Loopback Pseudo-Interface 1": adapter("127.0.0.1", "255.0.0.0"),
+}
+MACOS = {
+    "lo0": adapter("127.0.0.1", "255.0.0.0"),
+    "utun4": adapter("100.101.5.6", "255.255.255.255", ptp="100.101.5.6"),
+    "feth2045": adapter("10.147.17.5"),
+    "bridge101": adapter("192.168.64.1"),
+    "vmnet8": adapter("172.16.40.1"),
+}
+LINUX = {
+    "lo": adapter("127.0.0.1", "255.0.0.0"),
+    "docker0": adapter("172.17.0.1", "255.255.0.0"),
+    "br-3f2a9c1d77e0": adapter("172.18.0.1", "255.255.0.0"),
+    "virbr0": adapter("192.168.122.1"),
+    "vboxnet0": adapter("192.168.57.1"),
+    "wg0": adapter("10.9.0.2"),
+    "work": adapter("10.8.0.2", ptp="10.8.0.1"),
+    "tailscale0": adapter("100.64.0.2", "255.255.255.255"),
+    "ztks5abcde": adapter("10.147.17.6"),
+}
+
+
+@pytest.mark.parametrize(
+    ("others", "lans", "routed", "expected"),
+    [
+        (WINDOWS, {"Wi-Fi": "192.168.1.5"}, "192.168.1.5", ["192.168.1.5"]),
+        (WINDOWS, {"WLAN": "192.168.1.5"}, "10.8.0.6", ["192.168.1.5"]),
+        (WINDOWS, {"vEthernet (External)": "192.168.1.5"}, "192.168.1.5", ["192.168.1.5"]),
+        (
+            WINDOWS,
+            {"Local Area Connection* 10": "192.168.137.1", "Wi-Fi": "10.0.0.5"},
+            "10.0.0.5",
+            ["10.0.0.5", "192.168.137.1"],
+        ),
+        (MACOS, {"en0": "172.20.10.2"}, "100.101.5.6", ["172.20.10.2"]),
+        (MACOS, {"bridge100": "192.168.2.1", "en5": "10.0.0.5"}, "10.0.0.5", ["10.0.0.5", "192.168.2.1"]),
+        (LINUX, {"wlp3s0": "192.168.1.5"}, "10.9.0.2", ["192.168.1.5"]),
+        (LINUX, {"wlp3s0": "10.42.0.1"}, None, ["10.42.0.1"]),
+        (
+            LINUX,
+            {"eno1": "10.0.0.5", "eno2": "10.0.1.5", "br0": "192.168.1.5"},
+            "192.168.1.5",
+            ["192.168.1.5", "10.0.0.5"],
+        ),
+        (LINUX, {}, "100.64.0.2", ["100.64.0.2"]),
+        (LINUX, {"eth0": "169.254.7.7"}, None, ["169.254.7.7"]),
+        ({"lo": LINUX["lo"], "docker0": LINUX["docker0"]}, {}, None, ["172.17.0.1"]),
+        ({"lo": LINUX["lo"]}, {"eth0": "0.0.0.0"}, None, ["127.0.0.1"]),
+        ({}, {}, None, ["127.0.0.1"]),
+    ],
+)
+def test_phones_are_given_a_lan_address_if_there_is_one(monkeypatch, adapters, others, lans, routed, expected):
+    adapters.clear()
+    adapters.update(others | {name: adapter(ip) for name, ip in lans.items()})
+    monkeypatch.setattr(interfaces, "routed_ips", lambda _: [routed] if routed else [])
+    assert interfaces.lan_ips() == expected
+
+
+def test_phones_are_given_the_routed_address_if_listing_fails(monkeypatch):
+    monkeypatch.setattr(psutil, "net_if_addrs", Mock(side_effect=OSError(6, "Device not configured")))
+    monkeypatch.setattr(interfaces, "routed_ips", lambda _: ["192.168.1.5"])
+    assert interfaces.lan_ips() == ["192.168.1.5"]
