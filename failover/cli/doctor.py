@@ -35,9 +35,9 @@ _COLORS = {Grade.OK: "green", Grade.WARN: "yellow", Grade.FAIL: "red", Grade.SKI
 def doctor(relays: tuple[str, ...], port: int) -> None:
     """Check this computer's network, and explain how to play on it.
 
-    Checks the UDP socket, LAN discovery, the relays, the NAT type and port mapping, which takes a few seconds.
-    Nothing is sent beyond the local network unless you name a relay. To check port mapping, the command asks the
-    router to forward a port, and removes the mapping at once.
+    Checks the UDP socket, LAN discovery, the relays, the NAT type, port mapping and the TCP port for phones, which
+    takes a few seconds. Nothing is sent beyond the local network unless you name a relay. To check port mapping,
+    the command asks the router to forward a port, and removes the mapping at once.
 
     The exit status is 1 if a check is marked FAIL: the socket, LAN discovery or a named relay does not work.
     Otherwise it is 0. A limitation of the router is marked warn, and does not affect the exit status.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import socket
 from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -12,6 +13,7 @@ import trio
 
 from failover.errors import BadAddress, PortInUse, Unreachable
 from failover.net.addresses import Address, ip_of
+from failover.net.interfaces import lan_ips
 from failover.net.lan.lan_sockets import LanSockets, UdpLanSockets, is_lan_denied
 from failover.net.port_mapping.gateway import find_gateway
 from failover.net.port_mapping.mapper import RouterSession
@@ -27,6 +29,7 @@ ECHO_TIMEOUT_S = 1.0
 LEASE_S = 120
 """The lease of the test mapping, in case it cannot be removed. Many routers grant no shorter one."""
 NAT_SOCKETS = 3
+GUEST_PORTS = range(8350, 8370)
 
 
 class Sighting(NamedTuple):
@@ -54,6 +57,9 @@ class Findings:
     sightings: list[Sighting] = field(default_factory=list)
     mapping: Mapping | MappingFailed | None = None
     is_mapping_removed: bool = True
+    guest_addresses: tuple[Address, ...] = ()
+    """Where a game that started now would serve phones, best first."""
+    guest_problem: str = ""
 
 
 @ki_protected
@@ -68,6 +74,7 @@ async def examine(relays: Sequence[RelayName], port: int) -> Findings:
     with closing(transport):
         await _check_socket(transport, findings)
         if not findings.socket_problem:
+            _check_guest_port(findings)
             async with open_unwrapping_nursery() as nursery:
                 nursery.start_soon(_check_lan, findings)
                 nursery.start_soon(_check_relays, relays, findings)
@@ -87,6 +94,19 @@ async def _check_socket(transport: UdpTransport, findings: Findings) -> None:
     transport.send(token, Address(findings.local_ips[0], findings.port))
     if not await _arrives(token, transport):
         findings.socket_problem = f"a datagram to this computer's own address {findings.local_ips[0]} was blocked"
+
+
+def _check_guest_port(findings: Findings) -> None:
+    """Find the TCP port that a game with guests would listen on."""
+    for port in GUEST_PORTS:
+        try:
+            socket.create_server((ALL_IPV4, port)).close()
+        except OSError as error:
+            cause = os.strerror(error.errno or 0)
+        else:
+            findings.guest_addresses = tuple(Address(ip, port) for ip in lan_ips())
+            return
+    findings.guest_problem = f"cannot open any TCP port from {GUEST_PORTS[0]} to {GUEST_PORTS[-1]}: {cause}"
 
 
 @ki_protected

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from itertools import combinations
 from typing import NamedTuple
 
-from failover.cli.doctor_checks import Findings
+from failover.cli.doctor_checks import GUEST_PORTS, Findings
 from failover.net.lan.lan_sockets import ALLOW_LAN
 from failover.net.port_mapping.protocol import Mapping, MappingFailed, NoPublicAddress, NotBehindNat
 
@@ -79,7 +79,7 @@ def is_double_nat(findings: Findings) -> bool:
 def lines(findings: Findings) -> list[Line]:
     """Return one line for each check, and for each relay."""
     if findings.socket_problem:
-        checks = ("LAN discovery", "Relay", "NAT type", "Port mapping")
+        checks = ("LAN discovery", "Relay", "NAT type", "Port mapping", "Phones")
         skipped = [Line(Grade.SKIP, check, "needs a working UDP socket") for check in checks]
         return [Line(Grade.FAIL, "UDP socket", findings.socket_problem), *skipped]
     nat_grade, nat_text = _describe_nat(findings)
@@ -92,6 +92,9 @@ def lines(findings: Findings) -> list[Line]:
         *(Line(grade, "Relay", text) for grade, text in _describe_relays(findings)),
         Line(nat_grade, "NAT type", nat_text),
         Line(mapping_grade, "Port mapping", mapping_text),
+        Line(Grade.WARN, "Phones", findings.guest_problem)
+        if findings.guest_problem
+        else Line(Grade.OK, "Phones", f"would connect to {' or '.join(map(str, findings.guest_addresses))} (TCP)"),
     ]
 
 
@@ -157,7 +160,18 @@ def advice(findings: Findings) -> list[str]:
             f"Cannot use {', '.join(failed)}: check the relay's name and key, and your internet connection. If "
             "they are fine, try another network or contact the relay's operator."
         )
-    return paragraphs
+    return [*paragraphs, f"If the game lets phones join: {_phone_advice(findings)}"]
+
+
+def _phone_advice(findings: Findings) -> str:
+    ports = f"TCP ports {GUEST_PORTS[0]} to {GUEST_PORTS[-1]}"
+    if findings.guest_problem:
+        return f"close the programs that use {ports}, or choose another port in the game."
+    return (
+        "connect them to the same Wi-Fi as this computer, without a VPN. If the page does not load, allow "
+        f"{ports} through this computer's firewall. Guest and hotel Wi-Fi often isolates its clients, which "
+        "this check cannot detect; use a hotspot instead."
+    )
 
 
 def _internet_advice(findings: Findings) -> str:

@@ -49,7 +49,7 @@ def doctor(place: Place, *arguments: str, variable: str = "") -> Report:
     checks: dict[str, list[str]] = {}
     for grade, check, text in (re.split(r" {2,}", line, maxsplit=2) for line in table.splitlines()):
         checks.setdefault(check, []).append(f"{grade}: {text}")
-    assert list(checks) == ["UDP socket", "LAN discovery", "Relay", "NAT type", "Port mapping"]
+    assert list(checks) == ["UDP socket", "LAN discovery", "Relay", "NAT type", "Port mapping", "Phones"]
     return Report(done.returncode, checks, " ".join(advice.split()))
 
 
@@ -114,7 +114,9 @@ def test_without_a_relay_nothing_leaves_the_home(open_homes):
     run(*nft, "add counter ip router sent; insert rule ip router forward iifname lan counter name sent")
     report = doctor(here)
     assert "packets 0 " in run(*nft, "list counter ip router sent")
-    assert [lines[0].partition(":")[0] for lines in report.checks.values()] == ["ok", "ok", "skip", "skip", "warn"]
+    grades = [lines[0].partition(":")[0] for lines in report.checks.values()]
+    assert grades == ["ok", "ok", "skip", "skip", "warn", "ok"]
+    assert report.checks["Phones"] == [f"ok: would connect to {here.address}:8350 (TCP)"]
     assert report.status == 0
     assert "enable UPnP" in report.advice
 

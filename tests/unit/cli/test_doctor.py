@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import socket
 from contextlib import closing
 
 import pytest
 from click.testing import CliRunner
 
+from failover.cli import doctor_checks
 from failover.cli.doctor_checks import Findings, Sighting
 from failover.cli.doctor_report import Grade, Nat, advice, is_double_nat, lines, nat_of
 from failover.cli.main import main
@@ -83,7 +85,22 @@ def test_a_limitation_of_the_router_gets_advice_but_is_no_failure(found, expecte
 
 
 def test_a_test_mapping_that_could_not_be_removed_is_reported():
-    assert "remains for 120 s" in lines(findings(mapping=MAPPED, is_mapping_removed=False))[-1].text
+    assert "remains for 120 s" in lines(findings(mapping=MAPPED, is_mapping_removed=False))[4].text
+
+
+def test_phones_get_the_first_free_port_and_busy_ports_are_only_a_warning(monkeypatch):
+    monkeypatch.setattr(doctor_checks, "lan_ips", lambda: [LOCAL, "10.42.0.1"])
+    busy, free = findings(), findings()
+    with socket.create_server(("0.0.0.0", 0)) as first:
+        with socket.create_server(("0.0.0.0", 0)) as second:
+            port = second.getsockname()[1]
+            monkeypatch.setattr(doctor_checks, "GUEST_PORTS", [first.getsockname()[1], port])
+            doctor_checks._check_guest_port(busy)
+        doctor_checks._check_guest_port(free)
+    assert lines(free)[-1] == (Grade.OK, "Phones", f"would connect to {LOCAL}:{port} or 10.42.0.1:{port} (TCP)")
+    assert "allow TCP ports 8350 to 8369" in advice(free)[-1] and "isolates its clients" in advice(free)[-1]
+    assert lines(busy)[-1].grade is Grade.WARN and "cannot open any TCP port" in lines(busy)[-1].text
+    assert "close the programs that use TCP ports" in advice(busy)[-1]
 
 
 def test_a_port_that_is_in_use_fails_and_skips_the_other_checks(monkeypatch):
@@ -91,7 +108,7 @@ def test_a_port_that_is_in_use_fails_and_skips_the_other_checks(monkeypatch):
     with closing(UdpTransport()) as taken:
         result = CliRunner().invoke(main, ["doctor", "--port", str(taken.address.port)])
     assert result.exit_code == 1
-    assert [line[:4] for line in result.output.splitlines()[:5]] == ["FAIL", *["skip"] * 4]
+    assert [line[:4] for line in result.output.splitlines()[:6]] == ["FAIL", *["skip"] * 5]
     assert f"Close the program that uses port {taken.address.port}" in result.output
 
 
