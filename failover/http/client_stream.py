@@ -7,7 +7,7 @@ so it starts only when a handler on the connection first asks about the client.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import trio
 
@@ -38,6 +38,11 @@ class ClientStream:
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream
+        self.address = ""
+        """The client's IP address, or "" unless the stream is a plain socket."""
+        if isinstance(stream, trio.SocketStream):
+            with suppress(OSError):  # the client has already disconnected
+                self.address = stream.socket.getpeername()[0]
         self._unread = bytearray()
         self._changed = trio.lowlevel.ParkingLot()
         self._should_read_ahead = trio.Event()

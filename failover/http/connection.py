@@ -54,7 +54,9 @@ class Connection:
     def __init__(self, stream: trio.abc.Stream, site: Site) -> None:
         self._stream = stream
         self._site = site
+        self._request_timeout_s = site.timeout_s or REQUEST_TIMEOUT_S
         self._client = ClientStream(stream)
+        self.address = self._client.address
         self._reader = RequestReader()
         self._takeover: ProtocolSwitch | None = None
         self.idle_since = math.inf
@@ -153,7 +155,7 @@ class Connection:
     async def _read(self) -> Request | None:
         """Return the next request, or None if the client sends no more."""
         reader = self._reader
-        self._set_timeout(IDLE_TIMEOUT_S)
+        self._set_timeout(self._site.timeout_s or IDLE_TIMEOUT_S)
         self.idle_since = trio.current_time()
         deadline = math.inf
         while (request := reader.next()) is None:
@@ -161,8 +163,8 @@ class Connection:
                 await self._client.send(b"HTTP/1.1 100 Continue\r\n\r\n")
             if reader.has_begun:
                 if deadline == math.inf:
-                    deadline = trio.current_time() + REQUEST_TIMEOUT_S
-                    self._set_timeout(REQUEST_TIMEOUT_S + LINGER_S)
+                    deadline = trio.current_time() + self._request_timeout_s
+                    self._set_timeout(self._request_timeout_s + LINGER_S)
                 data = await self._receive_before(deadline)
             else:
                 data = await self._client.receive()
@@ -175,7 +177,7 @@ class Connection:
     async def _receive_before(self, deadline: float) -> bytes:
         with trio.move_on_at(deadline):
             return await self._client.receive()
-        raise HttpError(408, f"the whole request must arrive within {REQUEST_TIMEOUT_S:g} s")
+        raise HttpError(408, f"the whole request must arrive within {self._request_timeout_s:g} s")
 
     async def _end_with(self, error: HttpError) -> None:
         """Send an error response, then discard the client's input for a short time before closing.
@@ -221,7 +223,7 @@ def _retryable_by_event_source(request: Request, error: Response) -> Response:
 
 def _serialize(response: Response, *, is_last: bool, without_body: bool = False) -> bytes:
     """Serialize a response. Header values need no escaping, because none of them contains user input."""
-    parts = [_head(response.status, response.content_type, int(trio.current_time()))]
+    parts = [_head(response.status, response.content_type, int(trio.current_time()), response.may_be_stored)]
     parts += [f"{name}: {value}\r\n".encode("ascii") for name, value in response.headers]
     # Add Content-Length, with two exceptions: 204 and 304 responses never have a body, and a proxied response may
     # already have the header.
@@ -236,7 +238,7 @@ def _serialize(response: Response, *, is_last: bool, without_body: bool = False)
 
 
 @lru_cache(maxsize=64)
-def _head(status: int, kind: str, second: int) -> bytes:
+def _head(status: int, kind: str, second: int, may_be_stored: bool = False) -> bytes:
     """Return the status line and the headers that every response has.
 
     The headers forbid HTTP caching and content sniffing.
@@ -248,7 +250,7 @@ def _head(status: int, kind: str, second: int) -> bytes:
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}",
         f"date: {formatdate(usegmt=True)}",
         f"content-type: {kind}",
-        "cache-control: no-store",
+        "cache-control: no-cache" if may_be_stored else "cache-control: no-store",
         "x-content-type-options: nosniff",
     )
     return "".join(f"{line}\r\n" for line in lines).encode("ascii")

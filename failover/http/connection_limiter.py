@@ -25,25 +25,30 @@ class ConnectionLimiter:
     """Serves a limited number of concurrent HTTP connections.
 
     At the limit, a new connection replaces the one that has been waiting longest for a complete request. If all
-    are in use, it goes into a reserve, where a health check is answered and any other request gets 503.
+    are in use, it goes into a reserve, where a health check is answered and any other request gets 503. With
+    `address_max`, the same applies among the connections from one IP address.
     """
 
-    def __init__(self, site: Site, count_max: int = CONNECTIONS_MAX) -> None:
+    def __init__(self, site: Site, count_max: int = CONNECTIONS_MAX, address_max: int | None = None) -> None:
         self._site = site
         self._reserve_site = replace(site, respond=self._respond_to_probe, detect_protocol=None)
-        self._count_max = count_max
+        self._count_max, self._address_max = count_max, address_max or count_max
         self._regular: list[Connection] = []
         self._reserve: list[Connection] = []
 
     async def serve(self, stream: trio.abc.Stream) -> None:
         """Serve one connection until it closes."""
-        if len(self._regular) >= self._count_max:
-            oldest = min(self._regular, key=lambda each: each.idle_since)
-            if trio.current_time() - oldest.idle_since >= EVICTABLE_AFTER_S:
-                self._regular.remove(oldest)
-                oldest.abort()
-        if len(self._regular) < self._count_max:
-            pool, connection = self._regular, Connection(stream, self._site)
+        connection = Connection(stream, self._site)
+        rivals = [each for each in self._regular if each.address == connection.address]
+        if len(rivals) < self._address_max:
+            rivals = self._regular if len(self._regular) >= self._count_max else []
+        oldest = min(rivals, key=lambda each: each.idle_since, default=None)
+        if oldest is not None and trio.current_time() - oldest.idle_since >= EVICTABLE_AFTER_S:
+            self._regular.remove(oldest)
+            oldest.abort()
+            oldest = None
+        if oldest is None:
+            pool = self._regular
         else:
             pool, connection = self._reserve, Connection(stream, self._reserve_site)
             if len(pool) >= RESERVE:
@@ -61,5 +66,5 @@ class ConnectionLimiter:
         request.is_last = True
         if request.path in self._site.probe_paths:
             return await self._site.respond(request)
-        message = f"the limit of {self._count_max} concurrent connections has been reached"
+        message = f"the limit of {self._address_max} concurrent connections has been reached"
         raise HttpError(503, message, RETRY_AFTER)

@@ -34,6 +34,8 @@ class Response:
     """Called after the response has been sent."""
     if_undelivered: Callable[[], Awaitable[None]] | None = None
     """A cleanup function that is awaited, in place of `afterwards`, if the response could not be delivered."""
+    may_be_stored: bool = False
+    """Whether a browser may keep a copy for its back button and for restoring a tab."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,10 +61,12 @@ class ProtocolSwitch:
 class HttpError(Exception):
     """Raised by a handler to respond with an HTTP error status and a JSON error message."""
 
-    def __init__(self, status: int, message: str, *headers: tuple[str, str]) -> None:
+    def __init__(
+        self, status: int, message: str, *headers: tuple[str, str], details: dict[str, Any] | None = None
+    ) -> None:
         """Create the error. `message` is shown to the client, and should state the problem and the fix."""
         super().__init__(message)
-        self.response = json_response({"success": False, "error": message}, status, *headers)
+        self.response = json_response({"success": False, "error": message, **(details or {})}, status, *headers)
 
 
 def json_response(value: Any, status: int = 200, *headers: tuple[str, str]) -> Response:

@@ -22,3 +22,5 @@ class Site:
     """The endings of the paths on which a browser's `EventSource` receives temporary errors as events."""
     detect_protocol: Callable[[bytes], ProtocolSwitch | None] | None = None
     """Lets another protocol share the port. Takes a connection's first bytes, and returns None for HTTP."""
+    timeout_s: float | None = None
+    """A shorter limit than the defaults, both for an idle connection and for the arrival of a whole request."""

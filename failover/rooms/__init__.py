@@ -27,12 +27,15 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     delta.py        the difference between two encoded states
     state.py        the replicated state of a room, and the seating rules
     schema.py       converts a game's state, moves and timers
+    actions.py      the moves that a player can make now
     context.py      the `ctx` argument
     referee.py      runs a command by calling the game's code
+    guest_referee.py  adds the commands for guests
     legacy.py       protocol 1, in which every member runs the commands
     migration.py    fits a saved state to edited rules
     event_log.py    carries the events of `ctx.emit` to each player
     machine.py      the state machine, which applies changes
+    guest_presence.py  decides which guests are connected
     proposer.py     turns commands into changes on the host
     bots.py         runs `Game.run_on_host`
     host.py         the server function: requests, presence and the clock
@@ -46,6 +49,7 @@ docs/build-a-game.md is a tutorial. The package is built on the library's public
     saved_check.py  checks that the rules can continue a saved room
     invitation.py   keeps the room's code, ticket and listing up to date
     log_filter.py   keeps the low-level API's warnings off a player's terminal
+    guests/         serves guests over HTTP; imported only by games that have them
     session.py      opens and closes the member
     tryout.py       leads the players of `failover try` into one room
     opening.py      create_room, join_room and the other entry points
@@ -70,7 +74,18 @@ from failover.rooms.events import (
     SplitEnded,
     StateChanged,
 )
-from failover.rooms.game import Game, GameContext, InvalidMove, Player, RoomHost, lobby_move, move, timer
+from failover.rooms.game import (
+    Action,
+    Game,
+    GameContext,
+    InvalidMove,
+    Player,
+    RoomHost,
+    action,
+    lobby_move,
+    move,
+    timer,
+)
 from failover.rooms.local import LocalRoom
 from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
 from failover.rooms.reply import Reply
@@ -78,6 +93,7 @@ from failover.rooms.room import Room
 from failover.rooms.saved import SavedRoom, saved_rooms
 
 __all__ = [
+    "Action",
     "EventsMissed",
     "Game",
     "GameContext",
@@ -103,6 +119,7 @@ __all__ = [
     "Split",
     "SplitEnded",
     "StateChanged",
+    "action",
     "create_room",
     "join_room",
     "list_rooms",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import logging
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
@@ -11,8 +12,9 @@ from typing import Any, TypeVar
 import trio
 
 from failover import Host, NotHost, OutcomeUnknown
+from failover.rooms.actions import match_offers, random_call
 from failover.rooms.conversion import Mismatch, encode
-from failover.rooms.game import InvalidMove, Player
+from failover.rooms.game import InvalidMove, Player, RoomRandom
 from failover.rooms.machine import RoomView
 from failover.rooms.proposer import Proposer
 from failover.rooms.referee import OnBug, parse_reply
@@ -90,6 +92,7 @@ class _MatchHost:
         self, schema: Schema, host: Host[RoomView], proposer: Proposer, match: int, call: InThread
     ) -> None:
         self._schema, self._host, self._proposer, self._match, self._call = schema, host, proposer, match, call
+        self._draws = itertools.count()
 
     @property
     def state(self) -> Any:
@@ -115,3 +118,13 @@ class _MatchHost:
         if error is not None:
             raise InvalidMove(error)
         return move.result.load(value)
+
+    async def send_random(self, seat: int) -> bool:
+        room = self._host.state.room
+        offers = match_offers(self._schema, room, room.players[seat])
+        if not offers:
+            await trio.lowlevel.checkpoint()
+            return False
+        method, arguments = random_call(offers, RoomRandom(self._host.epoch, next(self._draws), "bot", room.time))
+        await self.send(seat, method, **arguments)
+        return True

@@ -62,15 +62,15 @@ class Converter:
     def __init__(self, annotation: Any, name: str, is_legacy: bool = False) -> None:
         self._name = name
         try:
-            self._root = parse(annotation, is_legacy=is_legacy)
+            self.root = parse(annotation, is_legacy=is_legacy)
         except Mismatch as error:
             raise error.inside(name) from None
-        self.shape = self._root.digest()
+        self.shape = self.root.digest()
         """A hash of the annotation's structure. Converters with equal shapes can `copy` each other's dumps."""
         self._dumper = _Compiler()
         self._loader = _Compiler(self._dumper)
-        self._dump, self._load = self._dumper.compile(self._root), self._loader.compile(self._root)
-        self._copy = _Compiler(self._dumper, is_trusted=True).compile(self._root)
+        self._dump, self._load = self._dumper.compile(self.root), self._loader.compile(self.root)
+        self._copy = _Compiler(self._dumper, is_trusted=True).compile(self.root)
 
     def dump(self, value: Any, on_shared: Callable[[str, str], None] | None = None) -> Plain:
         """Return `value` as plain data. Raises Mismatch if it does not match the annotation.
@@ -83,7 +83,7 @@ class Converter:
         except Mismatch as error:
             raise error.inside(self._name) from None
         if on_shared is not None:
-            report_shared(self._root, value, self._name, on_shared)
+            report_shared(self.root, value, self._name, on_shared)
         return plain
 
     def load(self, data: object) -> Any:
@@ -104,7 +104,7 @@ class Converter:
         each class and field. Raises Mismatch for any other difference.
         """
         adapter = Adapter(self._dumper.compile, self._loader.compile)
-        value = self.copy(self.dump(adapter.adapt(self._root, data, self._name, 0)))
+        value = self.copy(self.dump(adapter.adapt(self.root, data, self._name, 0)))
         for path in adapter.dropped.values():
             on_drop(path)
         return value

@@ -11,6 +11,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 from failover.rooms.conversion import Converter, Plain
@@ -65,6 +66,11 @@ class EventLog:
         self._listeners.append(listener)
         for record in self._records:
             listener(record.event)
+
+    def between(self, after: int, last: int) -> list[Emitted]:
+        """Return the recorded events whose numbers are above `after`, up to and including `last`."""
+        newer = takewhile(lambda record: record.event.number > after, reversed(self._records))
+        return [each.event for each in newer if each.event.number <= last][::-1]
 
     def count_before_arrival(self, member: bytes, after_index: int) -> int | None:
         """Return how many events preceded a person's latest arrival, if that caused any and followed an index."""

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+import inspect
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+from os import PathLike
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
@@ -30,6 +33,8 @@ DURING_MATCH = "_failover_during_match"
 """The attribute that only a lobby move has. It records whether the move is allowed during a match."""
 NO_SEAT = -1
 """The seat number of a spectator. Of the game's rules, only a lobby move can see it."""
+GUEST_PREFIX = b"guest r"
+BOT_DELAY_S = 1.0
 
 
 class InvalidMove(FailoverError):
@@ -51,7 +56,7 @@ class Player:
     name: str
     """The name that the player chose. Two players can have the same name."""
     id: bytes
-    """Identifies the player for as long as the room exists. For a person, this is the `MemberId`."""
+    """Identifies the player for as long as the room exists. On a computer, this is the `MemberId`."""
     is_connected: bool = True
     """False after the player has quit, crashed or been unreachable for a few seconds."""
     is_ready: bool = False
@@ -59,7 +64,8 @@ class Player:
     is_owner: bool = False
     """Whether the player may start a match early, add bots and kick players.
 
-    The owner is the connected person with the lowest seat, whichever computer is the host.
+    The owner is the connected person with the lowest seat, whichever computer is the host. If that is a guest, the
+    first connected person at a computer is an owner too.
     """
     is_bot: bool = False
     """Whether the seat was created by `Room.add_bot`. `Game.run_on_host` makes the moves of bots."""
@@ -70,6 +76,38 @@ class Player:
     def is_spectator(self) -> bool:
         """Whether this person has no seat, so that `seat` is -1. Only lobby moves can come from spectators."""
         return self.seat == NO_SEAT
+
+    @property
+    def is_guest(self) -> bool:
+        """Whether this person plays in a browser; see `Game.guests`."""
+        return self.id.startswith(GUEST_PREFIX)
+
+
+@dataclass(frozen=True)
+class Action:
+    """A move that a player can make now. `action` creates one, and `Game.actions` returns a list of them."""
+
+    method: Callable[..., Any]
+    """The move."""
+    args: tuple[object, ...]
+    """The positional arguments that were passed to `action`."""
+    kwargs: Mapping[str, object]
+    """Its keyword arguments."""
+    label: str | None
+    """The text of the button, or None for the default."""
+
+
+def action(method: Callable[..., Any], /, *args: object, label: str | None = None, **kwargs: object) -> Action:
+    """Describe a move for `Game.actions`: `action(Cards.play, card, label="7 of hearts")`.
+
+    The player supplies each argument that you omit, unless it has a default. Such an argument must be an int, a
+    float, a str, a bool, an enum or a `Literal`, or an optional one. To limit an int, pass a `range` as its value.
+
+    Args:
+        label: The text of the button. The default is made from the move's name and the arguments. If the move has
+            a parameter named `label`, pass that one by position.
+    """
+    return Action(method, args, kwargs, label)
 
 
 class RoomRandom(Chance, Random):  # type: ignore[misc]  # the two classes name their parameters differently
@@ -238,6 +276,14 @@ class RoomHost(Protocol[State_co]):
         """
         ...
 
+    async def send_random(self, seat: int) -> bool:
+        """Make a random move from `Game.actions` for the player in `seat`. Return False if there is none.
+
+        Raises:
+            InvalidMove: The move was rejected.
+        """
+        ...
+
 
 def move(method: _Method) -> _Method:
     """Mark a method as a move that players can send: `def play(self, state, ctx, card: int)`.
@@ -314,6 +360,13 @@ class Game(Generic[State]):
     """The type of the values for `ctx.emit`, such as `Played | Drew | str`. Plain data needs no declaration."""
     live_type: ClassVar[Any] = Any
     """The type of the values for `Room.publish`, such as a `Position`. Plain data needs no declaration."""
+    guests: ClassVar[bool] = False
+    """Whether people can join from a phone's browser, at `Room.url`. Each computer then opens a TCP port."""
+    guest_page: ClassVar[str | PathLike[str] | None] = None
+    """A folder with an `index.html` that replaces the built-in page for guests, relative to this class's file.
+
+    Anyone on the network can download the files in it.
+    """
 
     def __setattr__(self, name: str, value: object) -> None:
         raise UsageError(
@@ -343,13 +396,22 @@ class Game(Generic[State]):
         """Return what `player` may see, which becomes `Room.view`. The default is the whole state.
 
         A view hides information only from an unmodified program. Every computer in the room stores the whole
-        state, so a player who modifies the game can read it.
+        state, so a player who modifies the game can read it. A guest receives nothing but the view.
         """
         return state
 
     def spectator_view(self, state: State, /) -> Any:
         """Return what spectators see. The default is None if you override `view`, or else the whole state."""
         return state if type(self).view is Game.view else None
+
+    def actions(self, state: State, player: Player, /) -> Iterable[Action]:
+        """Return the moves that `player` can make now, each created with `action`.
+
+        They become the buttons of the built-in page for guests, and the choices of the default bot and of
+        `simulate`. They do not restrict what a player can send, so each move must still check that it is allowed.
+        Without this method, guests are offered every move whose arguments they can type.
+        """
+        raise NotImplementedError
 
     def on_join(self, state: State, ctx: GameContext, /) -> None:
         """Called when `ctx.player` takes a seat during a match, which requires `join_in_progress`.
@@ -373,4 +435,28 @@ class Game(Generic[State]):
         It starts with each match, and is canceled when the match ends. After a host migration, it starts again on
         the new host. If it raises an exception, it is restarted after a second. It runs under trio and must not
         block: wait with `await host.sleep(...)`, and think with `await host.run_in_thread(...)`.
+
+        By default, each bot makes a random move from `actions` every second, if the game defines that method.
         """
+        while has_actions(type(self)):
+            await host.sleep(BOT_DELAY_S)
+            for player in host.players:
+                if player.is_bot and not player.has_left:
+                    with suppress(InvalidMove):
+                        await host.send_random(player.seat)
+
+
+def has_actions(game: type[Game[Any]]) -> bool:
+    """Return whether a game defines `Game.actions`, rather than a move or a helper that has the same name."""
+    if game.actions is Game.actions or hasattr(game.actions, ROLE):
+        return False
+    try:
+        inspect.signature(game().actions).bind(None, None)
+    except TypeError:
+        return False
+    return True
+
+
+def has_guests(game: Game[Any]) -> bool:
+    """Return whether a game has set `Game.guests`, rather than an attribute of its own with the same name."""
+    return game.guests is True

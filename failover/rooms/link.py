@@ -35,6 +35,7 @@ from failover.rooms.events import (
 )
 from failover.rooms.frame import EVENTS_MAX
 from failover.rooms.game import InvalidMove
+from failover.rooms.host import TICK_S
 from failover.rooms.live import LiveValues
 from failover.rooms.machine import NOT_APPLIED, TICK, TICK_AS_WATCHER, RoomView, Signal, count_discarded
 from failover.rooms.migration import check_readable
@@ -89,6 +90,10 @@ class Link:
         """The name of the player who was last found in another copy of the game."""
         self.code = self.ticket = ""
         self.reach: Literal["internet", "lan", "nowhere"] = "nowhere"
+        self.gateway: str | None = None
+        """The "IP:PORT" at which this member serves guests, "" if it cannot, or None until that is known."""
+        self.is_url_shown = False
+        """Whether the program has asked for `url`, so that the library need not print it."""
         self.is_closed = False
         self.changed = Signal()
         """Notified whenever one of the attributes above changes."""
@@ -122,6 +127,23 @@ class Link:
         """The member's `survives_crash`, or False if no member is running."""
         running = self._running
         return running is not None and running[0].survives_crash
+
+    @property
+    def is_caught_up(self) -> bool:
+        """Whether `latest` comes from the current member."""
+        return self.latest is not None and self.latest[2] == self._runs
+
+    @property
+    def url(self) -> str:
+        """See `Room.url`."""
+        gateway, code = self.gateway, self.latest and self.latest[0].guest_code
+        return f"http://{gateway}/{code}" if gateway and code and not self.is_closed else ""
+
+    def room_time(self) -> float:
+        """Estimate the room's clock, which stops without a host. Requires `latest`."""
+        assert self.latest is not None
+        room, arrived_at, _ = self.latest
+        return room.time + min(self.clock() - arrived_at, 1.5 * TICK_S)
 
     def send(self, call: Call) -> None:
         """Queue a call."""
@@ -186,11 +208,11 @@ class Link:
 
     async def remove(self, member: Member[RoomView], person: bytes) -> None:
         """Kick a person, and wait until the room's state shows it."""
-        if not member.state.room.is_legacy and (
-            error := (await self._request(member, encode(["ban", person])))[0]
-        ):
+        if not member.state.room.is_legacy and (error := (await self.request(member, encode(["ban", person])))[0]):
             raise InvalidMove(error)
         await member.remove(MemberId(person))
+        if member.state.room.public_id:  # the person may have received the guest code that the ban created
+            await self.request(member, encode(["ban", person]))
         await self.wait_until(lambda: self.latest and self.latest[0].find(person) is None)
 
     def notify(self, event: RoomEvent | None = None) -> None:
@@ -320,7 +342,7 @@ class Link:
     async def _enter(self, member: Member[RoomView]) -> bool:
         """Ask to enter the room, and return whether this player is in it. See `Proposer.answer`."""
         while True:
-            error, _ = await self._request(member, TICK if self._plays else TICK_AS_WATCHER)
+            error, _ = await self.request(member, TICK if self._plays else TICK_AS_WATCHER)
             if member.state.room.find(self.id) is not None:
                 if error:
                     self.events.append(MoveRejected("watch", MUST_UPDATE))
@@ -348,7 +370,7 @@ class Link:
         value: object = None
         try:
             if command[0] != "watch" or member.state.is_current:
-                error, value = await self._request(member, encode(command))
+                error, value = await self.request(member, encode(command))
         except BaseException:
             for call in calls:
                 self.events.append(MoveRejected(call.name, "The connection ended before the move was confirmed."))
@@ -380,7 +402,7 @@ class Link:
                 self._calls.popleft()
         self.changed.notify()
 
-    async def _request(self, member: Member[RoomView], command: bytes) -> tuple[str | None, object]:
+    async def request(self, member: Member[RoomView], command: bytes) -> tuple[str | None, object]:
         """Send a command, and wait until this member's own state includes it."""
         while (reply := await member.request(command, math.inf)) == NOT_APPLIED:
             pass

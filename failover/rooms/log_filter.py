@@ -38,7 +38,7 @@ def filter_below(task: trio.lowlevel.Task | None) -> None:
 def _filter(record: logging.LogRecord) -> bool:
     if record.levelno < logging.WARNING or not _is_in_room():
         return True
-    if record.module in PLAIN_MODULES or PurePath(record.pathname).parent.name == "rooms":
+    if record.module in PLAIN_MODULES or PurePath(record.pathname).parent.name in ("rooms", "guests"):
         return True
     if record.exc_info:  # a bug, whose traceback must not be lost
         record.msg, record.args = "unexpected error in the room", ()

@@ -16,8 +16,9 @@ This is protocol 3; `legacy` has protocol 1. The members agree on the protocol t
 the library raises only when every member supports the new one. It is `Game.version` under protocol 1. From
 protocol 2 on, it is `GAME_VERSION_MAX` plus the protocol, and `Game.version` is part of the room's state instead.
 
-Protocol 3 adds the commands "absent", "batch", "enter" and "watch", and the room's fields in `_OPTIONAL`. A field
-is left out while it has its default, so a room that uses none of them is encoded as under protocol 2.
+Protocol 3 adds the commands "absent", "batch", "enter" and "watch", those of `guest_referee`, and the room's
+fields in `_OPTIONAL`. A field is left out while it has its default, so a room that uses none of them is encoded as
+under protocol 2.
 """
 
 from __future__ import annotations
@@ -64,6 +65,10 @@ _OPTIONAL = {
     "start_refusal": "",
     "event_count": 0,
     "events": [],
+    "guests": {},
+    "gateways": {},
+    "public_id": "",
+    "guest_code": "",
 }
 
 
@@ -166,8 +171,9 @@ class RoomMachine:
 
     @property
     def max_members(self) -> int:
-        """How many people the room can hold right now, plus the members that do not count as people."""
-        return max(1, self.room.capacity(self._game)) + self.room.absent_members
+        """How many computers the room can hold right now, plus the members that do not count as people."""
+        room, game = self.room, self._game
+        return max(1, room.capacity(game) - len(room.guests) + room.free_screens(game)) + room.absent_members
 
     def refuse_joiner(self, name: str, oldest_version: int, version: int) -> str | None:
         """Return why this newcomer cannot join, or None. `oldest_version` is the joiner's `Game.version`."""
@@ -182,11 +188,10 @@ class RoomMachine:
 
     def refuse_join(self) -> str | None:
         """Return why no newcomer can join now, or None."""
-        room, game = self.room, self._game
-        if room.phase == "playing" and not game.join_in_progress and not game.max_spectators:
-            return "The match has already started."
+        if self.room.free_screens(self._game) and not self.room.is_legacy:
+            return None  # the newcomer may be a screen, so the referee decides
         # `max_members` alone would miss the players that `continue_alone` left behind, who keep their seats.
-        return "The room is full." if len(room.people) >= room.capacity(game) else None
+        return self.room.refuse_player(self._game)
 
     # --- the StateMachine interface ---
 

@@ -59,11 +59,14 @@ def create_room(
         name: The player's name, 1 to 64 bytes of UTF-8.
         listed: Whether the room appears in `list_rooms`, in which case anyone on the local network can join.
         plays: Pass False to enter as a spectator, who gets no seat until `Room.take_seat`. This needs
-            `Game.max_spectators`. It has no effect on a player who returns to a saved room.
+            `Game.max_spectators`, or else `Game.guests`, in which case the computer is a shared screen. It has no
+            effect on a player who returns to a saved room.
         relay: A relay server (`failover relay`) as "HOST", "HOST:PORT" or "KEY@HOST:PORT", or a list of them.
             With a relay, the room's code and ticket work over the internet. None reads the FAILOVER_RELAY
             environment variable, and "" forbids any relay.
-        options: Network options for `failover.open_member`, such as `port`, `addresses` and `settings`.
+        options: Network options for `failover.open_member`, such as `port`, `addresses` and `settings`. With
+            `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and `guest_bind` is the
+            IP address for `Room.url`.
     """
     return _open_in_thread(game, None, name, listed, {**options, "relay": relay, "plays": plays})
 

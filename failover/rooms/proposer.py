@@ -24,6 +24,8 @@ import trio
 from failover import Host, Overloaded, Request, WrongVersion
 from failover.rooms.conversion import decode_untrusted, encode
 from failover.rooms.game import RoomRandom
+from failover.rooms.guest_presence import GuestPresence
+from failover.rooms.guest_referee import GuestReferee, is_guest_move
 from failover.rooms.machine import (
     CHANGES_VERSION,
     PROTOCOL_VERSION,
@@ -35,7 +37,7 @@ from failover.rooms.machine import (
     is_change,
 )
 from failover.rooms.migration import migrated
-from failover.rooms.referee import MOVE_PREFIX, OnBug, Referee, parse_reply
+from failover.rooms.referee import MOVE_PREFIX, OnBug, parse_reply
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
@@ -57,7 +59,8 @@ class Proposer:
     """Holds the working state for one period as host."""
 
     def __init__(self, schema: Schema, host: Host[RoomView], on_bug: OnBug) -> None:
-        self._schema, self._host, self._referee = schema, host, Referee(schema, on_bug)
+        self._schema, self._host, self._referee = schema, host, GuestReferee(schema, on_bug)
+        self._guests = GuestPresence(host)
         self._lock = trio.StrictFIFOLock()
         self._draws = itertools.count()
         self._working: tuple[RoomState, bytes] | None = None
@@ -116,11 +119,12 @@ class Proposer:
         if host.state.last_rejected != self._last_rejected or (self._working is None and is_agreed):
             await self._start_from_committed_state()
         # This comes before every command, so that a player's return precedes their first command.
+        members: list[tuple[bytes, str, bool]]
         members = [(each.id, each.name, each.is_connected) for each in host.members if not each.is_witness]
         if self._working is not None and self._is_current:
             entered = {each.id for each in self._working[0].people}
             await self._count_absent([each[0] for each in members if each[0] not in entered and not each[2]])
-            members = [each for each in members if each[0] in entered]
+            members = [each for each in members if each[0] in entered] + self._guests.update(self._working[0])
         if members != self._members:
             await self._propose(encode(["members", members]))
             self._members = members
@@ -201,4 +205,4 @@ def _moves_in(command: bytes, reply: bytes) -> object:
     """Return the record of the moves that a command has run, for its change."""
     if command.startswith(_BATCH_PREFIX) and isinstance(outcomes := parse_reply(reply)[2], list):
         return decode_untrusted(command)[1][: len(outcomes)]
-    return command if command.startswith(MOVE_PREFIX) else b""
+    return command if command.startswith(MOVE_PREFIX) or is_guest_move(command) else b""

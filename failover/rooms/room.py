@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable
@@ -10,13 +11,22 @@ from types import GenericAlias
 from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
-from failover import Member
+from failover import Member, UsageError
 from failover.rooms.context import RESULT
 from failover.rooms.conversion import Mismatch
 from failover.rooms.events import RoomClosed, RoomEvent
 from failover.rooms.frame import Frame, Reader
-from failover.rooms.game import NO_SEAT, Arguments, GameContext, InvalidMove, Live, Lobby, Player, Result
-from failover.rooms.host import TICK_S
+from failover.rooms.game import (
+    NO_SEAT,
+    Arguments,
+    GameContext,
+    InvalidMove,
+    Live,
+    Lobby,
+    Player,
+    Result,
+    has_guests,
+)
 from failover.rooms.link import Call, Link
 from failover.rooms.reply import Reply
 from failover.rooms.schema import Schema
@@ -198,6 +208,26 @@ class Room(Generic[View, Lobby, Live]):
         return self._link.ticket
 
     @property
+    def url(self) -> str:
+        """The address at which guests on this network can join, such as http://192.168.1.5:8350/kqfmdxz.
+
+        It needs `Game.guests`, and is empty while the room is connecting. Each computer has its own address, and a
+        kick changes it. Until your program uses `url` or `qr_code`, the library prints both on the terminal.
+        """
+        if not has_guests(self._schema.game):
+            raise UsageError(f"a room has a url only if its game sets {self._schema.qualified('guests')} = True")
+        self._link.is_url_shown = True
+        return self._link.url
+
+    def qr_code(self, scale: int = 8) -> bytes:
+        """Return `url` as a QR code in a PNG image, with `scale` pixels for each square."""
+        import segno  # noqa: PLC0415  # most games do not need this import
+
+        image = io.BytesIO()
+        segno.make_qr(self.url).save(image, kind="png", scale=scale)
+        return image.getvalue()
+
+    @property
     def reach(self) -> Literal["internet", "lan", "nowhere"]:
         """Where `code` works, as far as this computer can tell. Show it next to the code.
 
@@ -216,11 +246,7 @@ class Room(Generic[View, Lobby, Live]):
         """Return the seconds until a timer fires, or None if it is not running: `time_left(Cards.out_of_time)`."""
         timer = self._schema.find("timer", method)
         key, latest = (timer.name, timer.encode_arguments(args, kwargs)), self._link.latest
-        if latest is None:
-            return None
-        room, arrived_at, _ = latest
-        now = room.time + min(self._link.clock() - arrived_at, 1.5 * TICK_S)  # the clock stops without a host
-        return room.time_left(*key, now)
+        return None if latest is None else latest[0].time_left(*key, self._link.room_time())
 
     # --- acting ---
 
@@ -313,8 +339,8 @@ class Room(Generic[View, Lobby, Live]):
         if player is None:
             which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
             return self._rejected("kick", f"There is no other player {which}.")
-        if player.is_bot:
-            return self._send("kick", ["remove bot", player.id])
+        if player.is_bot or player.is_guest:
+            return self._send("kick", ["remove bot" if player.is_bot else "ban", player.id])
         reply: Reply[None] = Reply(self._refresh)
         self._link.spawn("kick", lambda member: self._link.remove(member, player.id), reply)
         return reply
@@ -350,8 +376,9 @@ class Room(Generic[View, Lobby, Live]):
         """Send any pending moves and disconnect. A `with` block does this for you.
 
         During a match, the player keeps the seat, and can return with `join_room` or `resume_room`. If the game
-        has a `Game.lobby_type`, that also holds after a match, so that a series can continue on another day. In
-        any other case, the player leaves the room, as with `leave`.
+        has a `Game.lobby_type`, that also holds after a match, so that a series can continue on another day. A
+        screen keeps its place as long as a guest would. In any other case, the player leaves the room, as with
+        `leave`.
         """
         self._close(False)
 

@@ -48,22 +48,22 @@ class Method:
                 f"{function.__qualname__} must have the form `def {name}(self, state, ctx, ...)`, without async, "
                 "*args or **kwargs"
             )
-        self._signature = inspect.Signature(parameters[3:])
+        self.signature = inspect.Signature(parameters[3:])
         hints = type_hints(function)
-        self._arguments = {
+        self.arguments = {
             each: Converter(hints.get(each, Any), f"{name}: {each}", is_legacy=is_legacy)
-            for each in self._signature.parameters
+            for each in self.signature.parameters
         }
         self.result = Converter(hints.get("return", Any), f"{name}: the return value", is_legacy=is_legacy)
 
     def encode_arguments(self, args: Sequence[object], kwargs: Mapping[str, object]) -> bytes:
         """Check and encode a call's arguments. Raises Mismatch, which names the argument."""
         try:
-            bound = self._signature.bind(*args, **kwargs)
+            bound = self.signature.bind(*args, **kwargs)
         except TypeError as error:
             raise Mismatch(str(error), f"{self.name}:") from None
         bound.apply_defaults()
-        plain = {name: self._arguments[name].dump(value) for name, value in bound.arguments.items()}
+        plain = {name: self.arguments[name].dump(value) for name, value in bound.arguments.items()}
         data = encode(plain)
         if len(data) > PAYLOAD_MAX:
             largest = max(plain, key=lambda name: len(encode(plain[name])))
@@ -73,16 +73,16 @@ class Method:
     def decode_arguments_untrusted(self, data: bytes) -> dict[str, Any]:
         """Decode and check a call's arguments. Raises Mismatch or MalformedBytes."""
         plain = decode_untrusted(data)
-        if type(plain) is not dict or plain.keys() != self._arguments.keys():
-            raise Mismatch(f"takes the arguments ({', '.join(self._arguments)})", self.name)
-        return {name: converter.load(plain[name]) for name, converter in self._arguments.items()}
+        if type(plain) is not dict or plain.keys() != self.arguments.keys():
+            raise Mismatch(f"takes the arguments ({', '.join(self.arguments)})", self.name)
+        return {name: converter.load(plain[name]) for name, converter in self.arguments.items()}
 
     def adapt_arguments(self, data: bytes) -> dict[str, Any]:
         """Decode arguments that may predate an edit of the method. Raises Mismatch or TypeError."""
         with suppress(Mismatch):
             return self.decode_arguments_untrusted(data)
-        arguments = self._signature.bind(**thaw(decode_untrusted(data))).arguments
-        return {name: self._arguments[name].adapt(value) for name, value in arguments.items()}
+        arguments = self.signature.bind(**thaw(decode_untrusted(data))).arguments
+        return {name: self.arguments[name].adapt(value) for name, value in arguments.items()}
 
     def dump_result(self, value: object) -> Plain:
         """Check a move's return value, and convert it to plain data. Raises Mismatch."""

@@ -9,7 +9,7 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import trio
 
@@ -17,6 +17,7 @@ import failover
 from failover import BadTicket, Member, StorageInUse, Superseded
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms import codes, log_filter, saved
+from failover.rooms.game import has_guests
 from failover.rooms.host import serve
 from failover.rooms.invitation import keep_invitation, report_reach
 from failover.rooms.link import Call, Link
@@ -25,6 +26,9 @@ from failover.rooms.reply import Reply
 from failover.rooms.saved import SavedRoom, Summary
 from failover.rooms.saved_check import check_saved
 from failover.rooms.schema import Schema
+
+if TYPE_CHECKING:
+    from failover.rooms.guests.server import GatewayServer
 
 log = logging.getLogger("failover")
 
@@ -75,11 +79,20 @@ class Session:
         self._name = target.name if isinstance(target, SavedRoom) else name
         self._options = {**options, "settings": room_settings(options.get("settings") or default_settings())}
         self._plays = bool(self._options.pop("plays", True))
-        if not self._plays and not schema.game.max_spectators:
+        if not self._plays and not schema.game.max_spectators and not has_guests(schema.game):
             raise failover.UsageError(
                 f"plays=False needs a place for a spectator; set {schema.qualified('max_spectators')}"
             )
         self._surroundings = options.get("surroundings") or failover.Surroundings()
+        self._gateway: GatewayServer | None = None
+        bind, port = (
+            self._options.pop("guest_bind", options.get("bind", "::")),
+            self._options.pop("guest_port", None),
+        )
+        if has_guests(schema.game):
+            from failover.rooms.guests import server  # noqa: PLC0415  # other games must not import HTTP code
+
+            self._gateway = server.GatewayServer(schema, self._surroundings, bind, port)
         self._path: Path | None = None
         self._summary: Summary | None = None
         """What was last saved about the room, or None until the room has opened."""
@@ -104,6 +117,9 @@ class Session:
                 link = self.link
                 with trio.move_on_after(INVITATION_WAIT_S if isinstance(self._target, str) else NEW_CODE_WAIT_S):
                     await link.wait_until(lambda: link.ticket or link.paused)
+                if self._gateway is not None:
+                    with trio.move_on_after(INVITATION_WAIT_S):
+                        await link.wait_until(lambda: link.url or link.gateway == "" or link.paused)
                 if link.misfit is not None:
                     raise link.misfit
                 self._save_summary()
@@ -311,6 +327,8 @@ class Session:
             nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
             nursery.start_soon(report_reach, member, self.link)
             nursery.start_soon(run_link)
+            if self._gateway is not None:
+                nursery.start_soon(self._gateway.run, member, self.link)
             await self._closing.wait()
             with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
                 await self.link.flush()
@@ -343,7 +361,7 @@ class Session:
         """Return whether to ask the others for a departure.
 
         A player who closes the room keeps the seat if there is something to resume: a running match, or a lobby
-        that holds the results of earlier ones.
+        that holds the results of earlier ones. A screen stays for its guests, because they store nothing.
         """
         if isinstance(self.link.misfit, failover.NotAdmitted):
             return True
@@ -351,11 +369,9 @@ class Session:
             return False
         room = self.link.latest[0]
         can_resume = room.phase == "playing" or (room.phase == "over" and self._schema.lobby is not None)
-        return (
-            self._is_leaving
-            or not can_resume
-            or room.find(self.link.id) not in room.seat_holders(self._schema.game)
-        )
+        holders = room.seat_holders(self._schema.game)
+        is_needed = any(each.id == self.link.id or each.is_guest for each in holders)
+        return self._is_leaving or not can_resume or not is_needed
 
     async def _keep_summary(self) -> NoReturn:
         link, saved_for = self.link, None

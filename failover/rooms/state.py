@@ -11,7 +11,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from failover.rooms.conversion import Converter, Plain, encode
-from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player
+from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player, has_guests
+
+SCREENS_MAX = 8
 
 
 @dataclass(frozen=True)
@@ -37,10 +39,29 @@ class Emitted:
 
 
 @dataclass(frozen=True)
+class Guest:
+    """What a room stores about a guest, in addition to the `Player`."""
+
+    token_hash: bytes
+    address: str
+    """The IP address from which the guest last called."""
+    called_at: float
+    """The Unix time of that call."""
+    events_before: int
+    """How many events the room had emitted when the guest joined."""
+    number: int = 0
+    """The number of the guest's last call. A call is run only if its number is higher."""
+    call_id: str = ""
+    """Distinguishes the last call from one to which another tab of the same browser gave the same number."""
+    reply: bytes = b""
+    """The encoded `[name, error, value]` of the last call, with which any member can answer a retry."""
+
+
+@dataclass(frozen=True)
 class RoomState:
     """An immutable value that holds everything about a room, so any thread can read it.
 
-    Saved rooms store this class, `Player`, `Timer` and `Emitted` by field name. Changing their fields needs a new
+    Saved rooms store this class, and the classes in its fields, by field name. Changing their fields needs a new
     protocol.
     """
 
@@ -81,6 +102,13 @@ class RoomState:
     event_count: int = 0
     events: tuple[Emitted, ...] = ()
     """The events of the latest change, which thus reach the members as a part of it. See `EventLog`."""
+    guests: dict[bytes, Guest] = field(default_factory=dict)
+    gateways: dict[bytes, tuple[str, ...]] = field(default_factory=dict)
+    """The addresses, as "IP:PORT", at which each member serves guests."""
+    public_id: str = ""
+    """Identifies the room to browsers. It is not a secret."""
+    guest_code: str = ""
+    """The secret in `Room.url`. A kick clears it, and the first member to notice supplies a new one."""
 
     @property
     def stage(self) -> int:
@@ -102,16 +130,27 @@ class RoomState:
         everyone = (*self.players, *self.spectators)
         return next((each for each in everyone if each.id == player_id and not each.has_left), None)
 
+    def find_guest(self, token_hash: bytes) -> Player | None:
+        """Return the guest whose token has this hash."""
+        return next((self.find(key) for key, each in self.guests.items() if each.token_hash == token_hash), None)
+
     def seated(self, players: Iterable[Player], spectators: Iterable[Player]) -> RoomState:
         """Return the room with these players and spectators. This numbers the seats and picks the owner."""
         players, spectators = list(players), list(spectators)
         people = [each for each in (*players, *spectators) if not each.is_bot and not each.has_left]
-        owner = min(people, key=lambda each: not each.is_connected, default=None)
+        ranked = sorted(people, key=lambda each: not each.is_connected)
+        owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]
+
+        def placed(player: Player, seat: int) -> Player:
+            return replace(player, seat=seat, is_owner=any(player is each for each in owners))
+
         return replace(
             self,
-            players=tuple(replace(each, seat=seat, is_owner=each is owner) for seat, each in enumerate(players)),
-            spectators=tuple(replace(each, seat=NO_SEAT, is_owner=each is owner) for each in spectators),
+            players=tuple(placed(each, seat) for seat, each in enumerate(players)),
+            spectators=tuple(placed(each, NO_SEAT) for each in spectators),
             watchers=tuple(each.id for each in people if each.id in self.watchers),
+            guests={each.id: self.guests[each.id] for each in people if each.id in self.guests},
+            gateways={each.id: self.gateways[each.id] for each in people if each.id in self.gateways},
         )
 
     def updated(self, player: Player) -> RoomState:
@@ -150,7 +189,12 @@ class RoomState:
         """Return the room after a person has chosen to watch. Raises InvalidMove if that is not possible."""
         if self.phase == "playing" and player.seat != NO_SEAT:
             raise InvalidMove("The match has already started.")
-        if sum(each.is_connected and each.id in self.watchers for each in self.people) >= game.max_spectators:
+        if has_guests(game) and not player.is_guest:
+            places = self.free_screens(game)
+        else:
+            watching = sum(each.is_connected and each.id in self.watchers for each in self.people)
+            places = game.max_spectators - watching + len(self.screens(game))
+        if places <= 0:
             raise InvalidMove("There is no place for another spectator.")
         room, player = replace(self, watchers=(*self.watchers, player.id)), replace(player, is_ready=False)
         if self.phase == "lobby" and player.seat != NO_SEAT:
@@ -206,11 +250,26 @@ class RoomState:
         same = (each for each in self.timers if (each.name, each.arguments) == (name, arguments))
         return next((max(0.0, each.deadline - now) for each in same), None)
 
+    def screens(self, game: Game[Any]) -> list[Player]:
+        """Return the connected computers that only watch a game with guests. They need no spectator's place."""
+        watching = (each for each in self.people if each.is_connected and each.id in self.watchers)
+        return [each for each in watching if has_guests(game) and not each.is_guest]
+
+    def free_screens(self, game: Game[Any]) -> int:
+        """Return how many more screens the room can hold."""
+        return SCREENS_MAX - len(self.screens(game)) if has_guests(game) else 0
+
     def capacity(self, game: Game[Any]) -> int:
         """Return how many people the room can hold right now."""
         holders = self.seat_holders(game)
-        watching = sum(each.is_connected and each not in holders for each in self.people)
+        watching = sum(each.is_connected and each not in holders for each in self.people) - len(self.screens(game))
         return len(self.people) + max(0, self.free_seats(game) + game.max_spectators - watching)
+
+    def refuse_player(self, game: Game[Any]) -> str | None:
+        """Return why there is no place for a newcomer other than a screen, or None."""
+        if self.phase == "playing" and not game.join_in_progress and not game.max_spectators:
+            return "The match has already started."
+        return "The room is full." if len(self.people) >= self.capacity(game) else None
 
 
 ROOM = Converter(RoomState, "room")

@@ -143,14 +143,24 @@ async def _publish(me: Tryout, link: Link, is_creator: bool) -> NoReturn:
 
 
 def _kept_local(options: dict[str, Any]) -> dict[str, Any]:
-    """Use only loopback, which causes no firewall prompt, unless the program has its own network options."""
+    """Use only loopback, which causes no firewall prompt, unless the program has its own network options.
+
+    A game with guests still serves them on every interface, so that the author can try it on a phone.
+    """
     if options.get("port"):  # only one of the players could open it
         options = {**options, "port": 0}
     if any(options.get(each) for each in ("bind", "relay", "addresses", "transport", "surroundings")):
         return options
     settings = replace(options.get("settings") or default_settings(), lan_discovery=False, port_mapping=False)
     surroundings = failover.Surroundings(open_rendezvous=_NoLan)
-    return {**options, "bind": "127.0.0.1", "relay": "", "settings": settings, "surroundings": surroundings}
+    return {
+        "guest_bind": "::",
+        **options,
+        "bind": "127.0.0.1",
+        "relay": "",
+        "settings": settings,
+        "surroundings": surroundings,
+    }
 
 
 class _NoLan:

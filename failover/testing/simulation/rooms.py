@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -11,7 +12,8 @@ from typing import Any
 import trio
 
 from failover.member import Member
-from failover.rooms.game import Game
+from failover.rooms.actions import NotAnAction, match_offers, random_call
+from failover.rooms.game import Game, has_actions
 from failover.rooms.host import serve
 from failover.rooms.link import Link
 from failover.rooms.machine import RoomMachine
@@ -36,6 +38,8 @@ class SimulatedRoom:
 
     def __init__(self, game: type[Game[Any]], play: Act | None, members: int, lobby: Act | None = None) -> None:
         self._schema, self._play, self._lobby = schema_of(game), play, lobby
+        if play is None and has_actions(game):
+            self._play = self._play_at_random
         self._bugs: list[tuple[str, Exception]] = []
         self.matches = 0
         """How many matches have started in the current run, as far as the players have seen."""
@@ -74,6 +78,17 @@ class SimulatedRoom:
             yield
         finally:
             random.setstate(previous)
+
+    def _play_at_random(self, room: Room[Any], rng: random.Random) -> None:
+        try:
+            offers = match_offers(self._schema, room._frame.room, room.player)
+        except NotAnAction as error:  # the game may be older than `Game.actions`, and use that name for a helper
+            warnings.warn(f"the simulated players make no moves: {error}", stacklevel=1)
+            self._play = None
+            return
+        if offers:
+            method, arguments = random_call(offers, rng)
+            room.send(method, **arguments)
 
     def _raise_bug(self) -> None:
         if self._bugs:

@@ -90,6 +90,7 @@ def simulate(
     To test a game that is written with `failover.rooms`, pass its `Game` class. The simulated players then get
     ready for every match, and an exception in the game's code fails the run. In that case, `play` is a plain
     function. It is called a few times per second during a match, with the player's `Room` and a `random.Random`.
+    Without it, the players make random moves from `Game.actions`.
     `check` receives the state of the latest match, if one has started. To check the lobby, read `room.lobby` in
     `play` or `lobby`. `members` is adjusted to the game's limits.
 

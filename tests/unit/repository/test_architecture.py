@@ -45,7 +45,11 @@ MAY_IMPORT_BESIDE_PUBLIC = {
     "http": ("failover.http", "failover.machines", "failover.node.runtime.trio_tools"),
     "rooms": (
         "failover.rooms",
+        "failover.encoding.displayed_text",
+        "failover.http",
         "failover.machines.coding",
+        "failover.net.interfaces",
+        "failover.net.rate_limit",
         "failover.node.recovery.replay",
         "failover.node.runtime.loop_thread",
         "failover.node.runtime.trio_tools",

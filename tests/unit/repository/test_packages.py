@@ -22,9 +22,10 @@ ORDERS = {
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
     "failover.rooms": "game shapes bulk sharing adapting conversion"
-    " codes encoder delta state schema context referee legacy migration event_log machine proposer bots"
+    " codes encoder delta state schema actions context referee guest_referee legacy migration event_log"
+    " machine guest_presence proposer bots"
     " host events frame live reply link room saved saved_check"
-    " invitation log_filter session tryout opening local __init__",
+    " invitation log_filter guests session tryout opening local __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase *",

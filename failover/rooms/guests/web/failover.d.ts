@@ -116,6 +116,11 @@ export interface Room<View = any, Lobby = any> {
   } | null;
   /** How many calls have not been confirmed yet. */
   readonly pending: number;
+  /**
+   * After its computer has failed, the page reloads itself from another one, once the player is idle and no field
+   * has unsent text. Set this to false while the page holds other unsent work, such as a drawing.
+   */
+  mayReload: boolean;
 
   /** Return the seconds until the named timer fires, or the earliest one, or null if there is no such timer. */
   timeLeft(name?: string): number | null;

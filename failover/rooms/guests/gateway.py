@@ -1,0 +1,312 @@
+"""The HTTP API through which guests play. It checks and limits requests, and turns them into commands."""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import ipaddress
+import re
+import unicodedata
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, TypeVar
+
+import trio
+
+from failover import Closed, MalformedBytes, Member, OutcomeUnknown
+from failover.encoding.displayed_text import displayed_name, displayed_title
+from failover.http.messages import RETRY_AFTER, HttpError, Request, Response
+from failover.net.rate_limit import TokenBucket
+from failover.rooms.conversion import Mismatch, decode_untrusted, encode
+from failover.rooms.game import Player
+from failover.rooms.guest_referee import WRONG_CODE
+from failover.rooms.guests import report
+from failover.rooms.guests.json_values import SAFE_INTEGER, dumps, from_json_untrusted, to_json
+from failover.rooms.guests.pages import Pages
+from failover.rooms.link import Link
+from failover.rooms.machine import RoomView
+from failover.rooms.schema import Schema
+
+HEARTBEAT_S = 1.0
+"""A poll is answered after this long even without news, so that a guest notices a frozen member."""
+HOST_WAIT_S = 3.0
+"""How long a request waits for the host before the guest is told to try another member."""
+REQUESTS_MAX = 32
+"""How many of the guests' commands can be in flight. The member's own player needs some of its 64."""
+NAME_MAX = 64
+"""The size limit for a name, in bytes of UTF-8. Members have the same limit."""
+LIMITS = {"request": (100, 300), "poll": (60, 60), "call": (30, 30), "guess": (1, 10), "all guesses": (10, 100)}
+"""Each rate per second and burst. "request" and "guess" count by IP address, "poll" and "call" by guest."""
+THROTTLE_S = 0.1
+BUCKETS_MAX = 4096
+_ANY_ORIGIN = ("access-control-allow-origin", "*")  # safe, because no request is authorized by a cookie
+_T = TypeVar("_T")
+
+
+class Gateway:
+    """Answers the guests' requests on one member."""
+
+    def __init__(
+        self, schema: Schema, pages: Pages, member: Member[RoomView], link: Link, unix_time: Callable[[], float]
+    ) -> None:
+        self._schema, self._pages, self._member, self._link = schema, pages, member, link
+        self._unix_time = unix_time
+        self._reporter = report.Reporter(schema)
+        self._reporting = trio.StrictFIFOLock()
+        """Lets the member's own tasks run between one guest's view and the next."""
+        self._in_flight = trio.CapacityLimiter(REQUESTS_MAX)
+        self._buckets: dict[tuple[str, object], TokenBucket] = {}
+        self.active: set[bytes] = set()
+        """The guests who have sent a request since this set was last cleared."""
+
+    async def respond(self, request: Request) -> Response:
+        """Answer any request to this member's port."""
+        try:
+            _check_host(request)
+            if request.method == "OPTIONS":  # a CORS preflight, which a JSON content type causes
+                await self._throttle("request", request.client.address)
+                response = Response(204, headers=(("access-control-allow-headers", "content-type"),))
+            elif request.path.startswith("/api/"):
+                response = Response(body=(await self._respond_to_api(request)).encode(errors="replace"))
+            elif request.method in ("GET", "HEAD"):
+                await self._throttle("request", request.client.address)
+                return await self._pages.respond(request.path)
+            else:
+                raise HttpError(405, "Files must be requested with GET.", ("allow", "GET, HEAD"))
+        except HttpError as error:
+            response = error.response
+            if response.status != 429:  # so that a flood of bad requests is slowed down too
+                with suppress(HttpError):
+                    await self._throttle("request", request.client.address)
+        return replace(response, headers=(*response.headers, _ANY_ORIGIN))
+
+    async def _respond_to_api(self, request: Request) -> str:
+        handlers = {"ping": self._ping, "hello": self._hello, "join": self._join}
+        handler = (handlers | {"poll": self._poll, "call": self._call}).get(name := request.path[len("/api/") :])
+        if handler is None:
+            raise HttpError(404, "The API has the paths ping, hello, join, poll and call.")
+        if request.method != "POST":
+            raise HttpError(405, "The API must be called with POST.", ("allow", "POST"))
+        if name in handlers:
+            await self._throttle("request", request.client.address)
+        if type(body := request.json()) is not dict:
+            raise HttpError(400, "The request body must be a JSON object.")
+        if body.get("room", self._member.state.room.public_id) != self._member.state.room.public_id:
+            raise HttpError(421, "This address now belongs to another room.")
+        with trio.move_on_after(HOST_WAIT_S), suppress(Closed, OutcomeUnknown):
+            return await handler(body, request.client.address)
+        raise HttpError(503, "This computer cannot reach the room's host. Try another one.", RETRY_AFTER)
+
+    # --- the routes ---
+
+    async def _ping(self, body: dict[str, Any], address: str) -> str:
+        if not self._link.paused:
+            await self._member.read_barrier()
+        return dumps({"room": self._member.state.room.public_id, "is_paused": bool(self._link.paused)})
+
+    async def _hello(self, body: dict[str, Any], address: str) -> str:
+        self._check_code(body, address)
+        room = self._member.state.room
+        away = [each for each in room.people if each.is_guest and not each.is_connected]
+        return dumps(
+            {
+                "room": room.public_id,
+                "title": self._reporter.title,
+                "members": report.addresses(room),
+                "own_addresses": room.gateways.get(self._member.id, ()),
+                "former_names": [each.name for each in away if room.guests[each.id].address == address],
+            }
+        )
+
+    async def _join(self, body: dict[str, Any], address: str) -> str:
+        token_hash, name = _token_hash(body), _name(body)
+        await self._member.read_barrier()
+        if self._member.state.room.find_guest(token_hash) is None:
+            code = self._check_code(body, address)
+            error, _ = await self._request(["join", token_hash, address, self._unix_time(), code, name])
+            if error is not None:
+                raise HttpError(403 if error == WRONG_CODE else 409, error)
+        return dumps({"room": self._member.state.room.public_id})
+
+    async def _poll(self, body: dict[str, Any], address: str) -> str:
+        revision, event = _optional_count(body, "revision"), _optional_count(body, "event")
+        guest_id = (await self._authenticate(body, address, "poll")).id
+        if revision is not None and revision > self._member.state.room.revision:
+            # If this member is still behind afterwards, the room has lost moves through `continue_alone`.
+            await self._member.read_barrier()
+        if _field(body, "wait", bool, True):
+            with trio.move_on_after(HEARTBEAT_S):
+                await self._link.wait_until(lambda: self._member.state.room.revision != revision)
+        else:
+            revision = None
+        if self._member.state.room.revision == revision:
+            return dumps(self._heartbeat())
+        async with self._reporting:
+            view = self._member.state
+            guest = view.room.find_guest(_token_hash(body))
+            if guest is None or guest.id != guest_id:
+                raise _unknown_guest()
+            news = self._heartbeat() | self._reporter.events(view, guest, event)
+            return f'{dumps(news)[:-1]},"state":{self._reporter.state(view.room, guest)}}}'
+
+    async def _call(self, body: dict[str, Any], address: str) -> str:
+        await self._authenticate(body, address, "call")
+        number, call_id = _optional_count(body, "number"), _field(body, "id", str, "")
+        if not number or not re.fullmatch(r"[ -~]{0,32}", call_id):
+            raise HttpError(
+                400, "A call needs a `number` of 1 or more, and an `id` of at most 32 ASCII characters."
+            )
+        command = ["guest", _token_hash(body), address, self._unix_time(), number, call_id, self._command(body)]
+        match (await self._request(command))[1]:
+            case [last, last_id, bytes(reply)] if (last, last_id) == (number, call_id):
+                name, error, value = decode_untrusted(reply)
+                move = self._schema.methods["move"].get(name)
+                with suppress(Mismatch):  # the move was applied, but the host's rules return another type
+                    value = to_json(move.result.load(value)) if move and error is None else None
+                    return dumps({"revision": self._member.state.room.revision, "rejected": error, "value": value})
+                return dumps({"revision": self._member.state.room.revision, "rejected": None, "value": None})
+            case [last, *_]:
+                raise HttpError(409, f"Another call has used the number {last}.", details={"number": last})
+        raise _unknown_guest()
+
+    # --- helpers ---
+
+    def _heartbeat(self) -> dict[str, Any]:
+        room, paused = self._member.state.room, self._link.paused
+        return {
+            "revision": room.revision,
+            "timers": report.timers(room, self._link.room_time()),
+            "is_paused": bool(paused),
+            "missing": paused.missing if paused else (),
+        }
+
+    def _command(self, body: dict[str, Any]) -> list[object]:
+        match _field(body, "type", str):
+            case "move":
+                return self._move_command(body)
+            case "ready":
+                return ["ready", _field(body, "is_ready", bool, True)]
+            case "watch" | "take_seat" as kind:
+                return ["watch", kind == "watch"]
+            case "start" | "leave" as kind:
+                return [kind]
+            case "add_bot":
+                return ["add bot", _name({"name": "Bot"} | body)]
+            case "kick":
+                target = _hex_field(body, "player")
+                return ["remove bot" if target.startswith(b"bot ") else "ban", target]
+        raise HttpError(400, "`type` must be move, ready, watch, take_seat, start, add_bot, kick or leave.")
+
+    def _move_command(self, body: dict[str, Any]) -> list[object]:
+        name, moves = _field(body, "move", str), self._schema.methods["move"]
+        if (move := moves.get(name)) is None:
+            raise HttpError(400, f"Unknown move {name!r:.60}; the moves are: {', '.join(moves)}.")
+        if (match := _optional_count(body, "match")) is None:
+            raise HttpError(400, "A move needs the number of its `match`.")
+        try:
+            preset = decode_untrusted(_hex_field(body, "preset")) if "preset" in body else {}
+            given = _field(body, "arguments", dict, {})
+            if type(preset) is not dict or not {*preset, *given} <= move.arguments.keys():
+                raise Mismatch(f"takes the arguments ({', '.join(move.arguments)})", name)
+            arguments = {key: move.arguments[key].load(plain) for key, plain in preset.items()}
+            for key, data in given.items():
+                try:
+                    arguments[key] = from_json_untrusted(move.arguments[key].root, data)
+                except Mismatch as error:
+                    raise error.inside(f"{name}: {key}") from None
+            return ["move", match, name, move.encode_arguments((), arguments)]
+        except (Mismatch, MalformedBytes) as error:
+            raise HttpError(400, str(error)) from None
+
+    async def _request(self, command: list[object]) -> tuple[str | None, object]:
+        async with self._in_flight:
+            return await self._link.request(self._member, encode(command))
+
+    async def _authenticate(self, body: dict[str, Any], address: str, limit: str) -> Player:
+        token_hash = _token_hash(body)
+        if self._member.state.room.find_guest(token_hash) is None:
+            await self._throttle("request", address)
+            await self._member.read_barrier()  # the guest may have just joined through another member
+        if (guest := self._member.state.room.find_guest(token_hash)) is None:
+            raise _unknown_guest()
+        self.active.add(guest.id)
+        await self._throttle(limit, guest.id)
+        return guest
+
+    def _check_code(self, body: dict[str, Any], address: str) -> str:
+        """Return the room's code if the request has it. At the limit, even a right guess is refused."""
+        typed = unicodedata.normalize("NFKC", _field(body, "code", str)[:256])
+        code, now = self._member.state.room.guest_code, trio.current_time()
+        buckets = self._bucket("guess", address), self._bucket("all guesses", None)
+        if not all(each.has(now) for each in buckets):
+            raise HttpError(429, "Too many wrong codes. Wait a moment, and try again.", RETRY_AFTER)
+        if not code or not hmac.compare_digest(
+            "".join(filter(str.isalnum, typed)).lower().encode(), code.encode()
+        ):
+            for bucket in buckets:
+                bucket.take(now)
+            raise HttpError(403, WRONG_CODE)
+        return code
+
+    async def _throttle(self, limit: str, key: object) -> None:
+        if not self._bucket(limit, key).take(trio.current_time()):
+            await trio.sleep(THROTTLE_S)
+            if not self._bucket(limit, key).take(trio.current_time()):
+                raise HttpError(429, "Too many requests. Wait a moment, and try again.", RETRY_AFTER)
+
+    def _bucket(self, limit: str, key: object) -> TokenBucket:
+        if (bucket := self._buckets.pop((limit, key), None)) is None:
+            bucket = TokenBucket(*LIMITS[limit], trio.current_time())
+        if len(self._buckets) >= BUCKETS_MAX:
+            del self._buckets[next(iter(self._buckets))]  # the least recently used
+        self._buckets[limit, key] = bucket
+        return bucket
+
+
+def _check_host(request: Request) -> None:
+    """Refuse names that a website could point at this computer in order to become its origin (DNS rebinding)."""
+    host = re.sub(r":\d*$", "", request.header(b"host")).lower()
+    if host != "localhost" and not host.endswith(".local"):
+        try:
+            ipaddress.ip_address(host.strip("[]"))
+        except ValueError:
+            raise HttpError(421, "Open this page by the computer's IP address.") from None
+
+
+def _field(body: dict[str, Any], name: str, kind: type[_T], default: _T | None = None) -> _T:
+    if type(value := body.get(name, default)) is not kind:
+        words = {str: "a string", bool: "true or false", dict: "an object"}
+        raise HttpError(400, f"`{name}` must be {words[kind]}.")
+    return value
+
+
+def _optional_count(body: dict[str, Any], name: str) -> int | None:
+    if (value := body.get(name)) is not None and (type(value) is not int or not 0 <= value <= SAFE_INTEGER):
+        raise HttpError(400, f"`{name}` must be a whole number, 0 or more.")
+    return value
+
+
+def _hex_field(body: dict[str, Any], name: str) -> bytes:
+    try:
+        return bytes.fromhex(_field(body, name, str))
+    except ValueError:
+        raise HttpError(400, f"`{name}` must be a value from the room's state, unchanged.") from None
+
+
+def _token_hash(body: dict[str, Any]) -> bytes:
+    if not re.fullmatch(r"[0-9A-Za-z_-]{32,64}", token := _field(body, "token", str)):
+        raise HttpError(400, "`token` must be 32 to 64 random letters, digits, hyphens or underscores.")
+    return hashlib.blake2b(token.encode(), digest_size=16).digest()
+
+
+def _name(body: dict[str, Any]) -> str:
+    typed = _field(body, "name", str).encode(errors="replace").decode()
+    name = displayed_name(" ".join(unicodedata.normalize("NFC", typed[:1024]).split()))
+    if not displayed_title(name) or len(name.encode()) > NAME_MAX:
+        raise HttpError(400, "That name is too long." if displayed_title(name) else "Enter a name.")
+    return name
+
+
+def _unknown_guest() -> HttpError:
+    return HttpError(410, "You are no longer in this room.")

@@ -1,0 +1,147 @@
+"""Builds what one guest may see of a room. Everything that a gateway sends about the game comes from here."""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Callable
+from typing import Any
+
+from failover import MalformedBytes
+from failover.rooms.actions import Input, Offer, lobby_offers, match_offers
+from failover.rooms.context import RESULT
+from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.frame import Frame
+from failover.rooms.game import Game, Player, has_actions
+from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
+from failover.rooms.machine import RoomView
+from failover.rooms.schema import Schema
+from failover.rooms.state import RoomState
+
+log = logging.getLogger("failover")
+
+
+class Reporter:
+    """Reports a room's state to guests. It caches the reports of the latest state."""
+
+    def __init__(self, schema: Schema) -> None:
+        self._schema, self._game = schema, schema.game
+        self.title = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(schema.game).__name__)
+        self._revision, self._shared = -1, ""
+        self._reports: dict[bytes, str] = {}
+        self._failed: set[str] = set()
+
+    def state(self, room: RoomState, guest: Player) -> str:
+        """Return the `state` object for one guest, serialized."""
+        if room.revision != self._revision:
+            self._revision, self._shared, self._reports = room.revision, dumps(self._public_part(room)), {}
+        if guest.id not in self._reports:
+            self._reports[guest.id] = f"{self._shared[:-1]},{dumps(self._private_part(room, guest))[1:]}"
+        return self._reports[guest.id]
+
+    def events(self, view: RoomView, guest: Player, after: int | None) -> dict[str, Any]:
+        """Return the guest's events since the one numbered `after`, and whether any are missing."""
+        last = view.room.event_count
+        after = last if after is None else max(after, view.room.guests[guest.id].events_before)
+        recorded = view.events.between(after, last)
+        values, has_missed = [], len(recorded) != last - after
+        for event in recorded:
+            if event.to is None or guest.id in event.to:
+                try:
+                    values.append(to_json(self._schema.event.decode_untrusted(event.value)))
+                except (Mismatch, MalformedBytes):  # the host's rules have another `event_type`
+                    has_missed = True
+        return {"event": last, "events": values, "has_missed_events": has_missed}
+
+    def _public_part(self, room: RoomState) -> dict[str, Any]:
+        game, screens = self._game, room.screens(self._game)
+        rules = ("min_players", "max_players", "max_spectators", "join_in_progress")
+        has_bots = has_actions(type(game)) or type(game).run_on_host is not Game.run_on_host
+        return {
+            "title": self.title,
+            "rules": {name: getattr(game, name) for name in rules} | {"has_bots": has_bots},
+            "members": addresses(room),
+            "phase": room.phase,
+            "match": room.match,
+            "players": to_json(room.players),
+            "lineup": to_json(room.next_players(game)),
+            "spectators": to_json([each for each in room.spectators if each.is_connected and each not in screens]),
+            "lobby": to_json(Frame(self._schema, room, None).lobby),
+            "result": to_json(RESULT.load(room.result)),
+        }
+
+    def _private_part(self, room: RoomState, guest: Player) -> dict[str, Any]:
+        part = {
+            "player": to_json(room.as_current(guest, self._game)),
+            "seat": None if guest.is_spectator else guest.seat,
+            "number": room.guests[guest.id].number,
+            "notice": room.refusals.get(guest.id) or room.start_refusal,
+        }
+        sources: dict[str, Callable[[], object]] = {
+            "view": lambda: to_json(Frame(self._schema, room, guest).view),
+            "actions": lambda: self._actions(room, guest),
+        }
+        for name, source in sources.items():
+            try:
+                part[name] = source()
+            except Exception:  # the exception's text could contain hidden data, so the guest does not get it
+                method = self._schema.qualified(name)
+                part |= {
+                    name: None if name == "view" else [],
+                    "notice": f"Bug in {method}. See the computer's log.",
+                }
+                if name not in self._failed:
+                    self._failed.add(name)
+                    log.exception("cannot send the result of %s to a guest", method)
+        return part
+
+    def _actions(self, room: RoomState, guest: Player) -> list[dict[str, Any]]:
+        offers = match_offers(self._schema, room, guest)
+        offered = {each.move for each in offers}
+        offers += [each for each in lobby_offers(self._schema, room) if each.move not in offered]
+        return list(map(_describe, offers))
+
+
+def addresses(room: RoomState) -> list[str]:
+    """Return the addresses of all gateways, with those of the connected members first."""
+    members = sorted(room.people, key=lambda each: not each.is_connected)
+    return list(dict.fromkeys(each for member in members for each in room.gateways.get(member.id, ())))
+
+
+def timers(room: RoomState, now: float) -> list[dict[str, Any]]:
+    """Return the running timers. Their arguments could be hidden data, and so could a timer named `_...`."""
+    public = (each for each in room.timers if not each.name.startswith("_"))
+    return [{"name": each.name, "seconds": round(max(0.0, each.deadline - now), 2)} for each in public]
+
+
+def _describe(offer: Offer) -> dict[str, Any]:
+    move = offer.move
+    arguments = {name: to_json(value) for name, value in offer.arguments.items()}
+    default_label = " ".join([move.name.replace("_", " ").strip().capitalize(), *_words(arguments)])
+    return {
+        "label": default_label if offer.label is None else offer.label,
+        "move": move.name,
+        "is_lobby_move": move.is_lobby_move,
+        "arguments": arguments,
+        # JSON cannot tell a tuple from a list, so only this form restores an argument that has no annotation.
+        "preset": encode({name: move.arguments[name].dump(each) for name, each in offer.arguments.items()}).hex(),
+        "inputs": [_describe_input(offer, each) for each in offer.inputs],
+    }
+
+
+def _describe_input(offer: Offer, each: Input) -> dict[str, Any]:
+    described = {"name": each.name, "kind": each.kind, "is_optional": each.is_optional}
+    parameter = offer.move.signature.parameters[each.name]
+    if parameter.default is not parameter.empty:
+        described["default"] = to_json(parameter.default)
+    if each.kind == "choice":
+        return described | {"choices": to_json(list(each.values))}
+    return described | ({"min": each.values[0], "max": each.values[-1]} if each.values else {})
+
+
+def _words(data: Any) -> list[str]:
+    if isinstance(data, dict):
+        data = [value for key, value in data.items() if key != TYPE_KEY]
+    if isinstance(data, list):
+        return [word for each in data for word in _words(each)]
+    return [] if data is None else [str(data)]

@@ -1,0 +1,137 @@
+"""Runs a member's gateway: opens the TCP port, and keeps its address and its guests known to the room."""
+
+from __future__ import annotations
+
+import io
+import ipaddress
+import logging
+import sys
+from contextlib import suppress
+from typing import NoReturn
+
+import trio
+
+import failover
+from failover import Closed, Member, OutcomeUnknown, Surroundings, UsageError
+from failover.http.connection_limiter import ConnectionLimiter
+from failover.http.server import listen
+from failover.http.site import Site
+from failover.net.interfaces import lan_ips
+from failover.rooms.conversion import encode
+from failover.rooms.guest_presence import REPORT_S, encode_report
+from failover.rooms.guests.gateway import Gateway
+from failover.rooms.guests.pages import Pages
+from failover.rooms.link import Link
+from failover.rooms.machine import RoomView
+from failover.rooms.schema import Schema
+
+log = logging.getLogger("failover")
+
+PORTS = range(8350, 8370)
+CODE_LETTERS, CODE_LENGTH = "bcdfghjkmnpqrstvwxz", 7
+"""A code has almost 30 bits. It needs no switch of a phone's keyboard, and spells no words."""
+CONNECTIONS_MAX, ADDRESS_CONNECTIONS_MAX = 128, 64
+"""With the limiter's reserve, these stay below the 256 open files that macOS allows a process by default."""
+TIMEOUT_S = 5.0
+ADDRESS_POLL_S = 3.0
+RETRY_S = 0.05
+PRINT_AFTER_S = 1.0
+_WILDCARDS = ("::", "0.0.0.0")  # noqa: S104  # guests are on other computers
+
+
+class GatewayServer:
+    """Serves guests for one session. The constructor raises UsageError for a wrong option or page folder."""
+
+    def __init__(self, schema: Schema, surroundings: Surroundings, bind: str, port: int | None) -> None:
+        if port is not None and (type(port) is not int or not 0 <= port < 2**16):
+            raise UsageError(f"guest_port must be an integer from 0 to 65,535, got {port!r}")
+        try:
+            ipaddress.ip_address(str(bind))
+        except ValueError:
+            raise UsageError(f"guest_bind must be one of this computer's IP addresses, got {bind!r}") from None
+        self._schema, self._surroundings, self._bind, self._port = schema, surroundings, bind, port
+        self._pages = Pages(type(schema.game))
+        self._printed = ""
+
+    async def run(self, member: Member[RoomView], link: Link) -> None:
+        """Serve guests from when the member has caught up until it stops."""
+        while not (link.is_caught_up and member.state.is_current):
+            await trio.sleep(RETRY_S) if link.is_caught_up else await link.changed.wait()
+        listeners = await self._listen(member, link)
+        gateway = Gateway(self._schema, self._pages, member, link, self._surroundings.unix_time)
+        site = Site(gateway.respond, timeout_s=TIMEOUT_S)
+        limiter = ConnectionLimiter(site, CONNECTIONS_MAX, ADDRESS_CONNECTIONS_MAX)
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(trio.serve_listeners, limiter.serve, listeners)
+                nursery.start_soon(_report_guests, member, gateway)
+                nursery.start_soon(self._print_url, link)
+                with suppress(Closed, OutcomeUnknown):
+                    await self._announce(member, link, listeners[0].socket.getsockname()[1])
+                nursery.cancel_scope.cancel()
+        finally:
+            for listener in listeners:
+                listener.socket.close()
+
+    async def _listen(self, member: Member[RoomView], link: Link) -> list[trio.SocketListener]:
+        """Open the port, preferably the one that this member had before, because the phones know only that one."""
+        former = [int(each.rpartition(":")[2]) for each in member.state.room.gateways.get(member.id, ())[:1]]
+        while True:
+            for port in [self._port] if self._port else [*former, *(PORTS if self._port is None else ()), 0]:
+                try:
+                    return await listen(_WILDCARDS[1] if self._bind in _WILDCARDS else self._bind, port)
+                except (failover.PortInUse, failover.BadAddress) as error:
+                    problem = error
+            if link.gateway != "":
+                log.warning("phones cannot connect to this computer: %s", problem)
+                link.gateway = ""
+                link.notify()
+            await trio.sleep(ADDRESS_POLL_S)
+
+    async def _announce(self, member: Member[RoomView], link: Link, port: int) -> NoReturn:
+        while True:
+            ips = lan_ips() if self._bind in _WILDCARDS else [self._bind]
+            addresses = tuple(f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}" for ip in ips)
+            link.gateway = addresses[0]
+            if member.state.room.gateways.get(member.id) != addresses or not member.state.room.guest_code:
+                await link.request(member, encode(["gateway", addresses, *self._new_id_and_code()]))
+                link.notify()
+                await trio.sleep(RETRY_S)
+            with trio.move_on_after(ADDRESS_POLL_S):
+                await link.wait_until(lambda: not member.state.room.guest_code)
+
+    def _new_id_and_code(self) -> tuple[str, str]:
+        entropy = self._surroundings.entropy
+        code = "".join(CODE_LETTERS[int.from_bytes(entropy(4)) % len(CODE_LETTERS)] for _ in range(CODE_LENGTH))
+        return entropy(8).hex(), code
+
+    async def _print_url(self, link: Link) -> None:
+        """Show the address of a game that does not show it itself, so that setting `guests` is enough."""
+        while not link.is_url_shown and sys.stderr is not None:
+            await trio.sleep(PRINT_AFTER_S)
+            if link.url not in ("", self._printed) and not link.is_url_shown:
+                self._printed = link.url
+                with suppress(OSError, ValueError):  # the terminal has been closed
+                    sys.stderr.write(
+                        f"{_terminal_qr_code(link.url)}Phones on this network can join at {link.url}\n"
+                    )
+                    sys.stderr.flush()
+
+
+def _terminal_qr_code(url: str) -> str:
+    import segno  # noqa: PLC0415  # a slow import
+
+    if not sys.stderr.isatty() or "utf" not in sys.stderr.encoding.lower():
+        return ""
+    text = io.StringIO()
+    segno.make_qr(url).terminal(text, border=2, compact=True)
+    return text.getvalue()
+
+
+async def _report_guests(member: Member[RoomView], gateway: Gateway) -> None:
+    with suppress(Closed):
+        while True:
+            await trio.sleep(REPORT_S)
+            if gateway.active:
+                member.send_unreliable(encode_report(gateway.active)[:1024])
+                gateway.active.clear()

@@ -1,0 +1,467 @@
+// Plays in a failover room from a browser. failover.d.ts describes the API.
+//
+// The page talks to one member at a time, and switches when that one fails. Calls are numbered, so a retry through
+// another member is safe. A reload asks the page's own origin for the page, and storage belongs to that origin too.
+// After a switch, the page therefore moves to the new member's origin at a quiet moment, and takes its token along.
+
+const POLL_TIMEOUT_MS = 1700; // a member answers a poll after one second at the latest
+const REQUEST_TIMEOUT_MS = 4000;
+const BODY_TIMEOUT_MS = 8000;
+const PROBE_TIMEOUT_MS = 700;
+const RETRY_MS = 200;
+const NOTICE_AFTER_MS = 1000;
+const QUIET_MS = 1000;
+const BODY_SIZE_MAX = 65536;
+const PENDING_MAX = 256;
+const SEATS_KEPT = 8;
+
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+const hex = (byte) => byte.toString(16).padStart(2, "0");
+const randomHex = (size) => Array.from(crypto.getRandomValues(new Uint8Array(size)), hex).join("");
+const originOf = (address) => `http://${address}`;
+
+// Storage throws if the user has blocked it. The page then works until it is reloaded.
+function load(storage, key, fallback) {
+  try {
+    return JSON.parse(window[storage].getItem(key)) ?? fallback;
+  } catch {
+    return fallback;
+  }
+}
+
+function save(storage, key, value) {
+  try {
+    window[storage].setItem(key, JSON.stringify(value));
+  } catch {}
+}
+
+/** Resolves to the response's fields and its `status`, which is 0 if no complete response arrived. */
+async function post(origin, path, body, timeoutMs = REQUEST_TIMEOUT_MS, aborter = new AbortController()) {
+  let timer = setTimeout(() => aborter.abort(), timeoutMs);
+  try {
+    // The default content type is plain text, which spares a CORS preflight.
+    const options = { method: "POST", body: JSON.stringify(body), signal: aborter.signal };
+    const response = await fetch(`${origin}/api/${path}`, options);
+    clearTimeout(timer);
+    timer = setTimeout(() => aborter.abort(), BODY_TIMEOUT_MS);
+    return { ...(await response.json()), status: response.status };
+  } catch {
+    return { status: 0 };
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+const isFinal = (response) => [200, 400, 403, 409, 410, 413].includes(response.status);
+
+class Room {
+  status = "connecting";
+  title = "";
+  needsCode = false;
+  formerNames = [];
+  notice = "";
+  missing = [];
+  phase = "connecting";
+  match = 0;
+  view = null;
+  lobby = null;
+  result = null;
+  players = [];
+  lineup = [];
+  spectators = [];
+  player = null;
+  seat = null;
+  actions = [];
+  rules = null;
+  mayReload = true;
+
+  #origin = location.origin;
+  #code = location.pathname.slice(1);
+  #room = undefined;
+  #token = null;
+  #newToken = null;
+  #members = [];
+  #revision = null;
+  #event = null;
+  #number = 0;
+  #timers = [];
+  #timersAt = 0;
+  #calls = [];
+  #listeners = new Set();
+  #inFlight = new Set();
+  #wakers = [];
+  #search = null;
+  #searchedAt = -Infinity;
+  #usedAt = -Infinity;
+  #isMoving = false;
+
+  constructor({ replay = false } = {}) {
+    this.#event = replay ? 0 : null;
+    for (const type of ["pointerdown", "keydown", "input"]) addEventListener(type, () => this.#onUse(), true);
+    document.addEventListener("visibilitychange", () => this.#wake());
+    queueMicrotask(() => this.#run());
+  }
+
+  get isOwner() {
+    return this.player?.is_owner ?? false;
+  }
+
+  get pending() {
+    return this.#calls.length;
+  }
+
+  timeLeft(name) {
+    const timer = this.#timers.find((each) => name === undefined || each.name === name);
+    const elapsed = Math.min(performance.now() - this.#timersAt, POLL_TIMEOUT_MS) / 1000;
+    return timer ? Math.max(0, timer.seconds - (this.status === "paused" ? 0 : elapsed)) : null;
+  }
+
+  on(type, listener) {
+    const entry = { type, listener };
+    this.#listeners.add(entry);
+    return () => void this.#listeners.delete(entry);
+  }
+
+  send(move, args = {}) {
+    return this.#call(move, { type: "move", move, match: this.match, arguments: args });
+  }
+
+  act({ move, preset }, inputs = {}) {
+    return this.#call(move, { type: "move", move, match: this.match, preset, arguments: inputs });
+  }
+
+  ready = (isReady = true) => this.#call("ready", { type: "ready", is_ready: Boolean(isReady) });
+  start = () => this.#call("start", { type: "start" });
+  watch = () => this.#call("watch", { type: "watch" });
+  takeSeat = () => this.#call("take_seat", { type: "take_seat" });
+  addBot = (name = "Bot") => this.#call("add_bot", { type: "add_bot", name });
+  kick = (player) => this.#call("kick", { type: "kick", player: player.id });
+  leave = () => this.#call("leave", { type: "leave" });
+
+  join(name, code = this.#code) {
+    const joined = this.#join(name, code);
+    joined.catch((error) => this.#emit("rejected", { name: "join", reason: error.message }));
+    return joined;
+  }
+
+  // --- finding a seat ---
+
+  async #run() {
+    const fragment = new URLSearchParams(location.hash.slice(1));
+    if (fragment.has("token") || fragment.has("route")) history.replaceState(null, "", location.pathname);
+    await this.#restore(fragment);
+    this.#sendCalls();
+    if (this.#token) await this.#follow();
+    if (this.phase === "connecting") {
+      [this.#token, this.#calls] = [null, []];
+      await this.#askForName(fragment.get("route"));
+      await this.#until(() => this.#token);
+      await this.#follow();
+    }
+    this.#change({ status: this.#calls[0]?.body.type === "leave" || this.status === "left" ? "left" : "removed" });
+  }
+
+  /** Find out which room this is, and load the seat that this browser has in it. */
+  async #restore(fragment) {
+    const seats = load("localStorage", "failover.seats", []);
+    let seat = null;
+    if (fragment.has("token")) {
+      seat = { room: fragment.get("room"), token: fragment.get("token"), members: [] };
+      this.#event ??= Number(fragment.get("event"));
+    }
+    while (!seat) {
+      const { room } = await post(this.#origin, "ping", {});
+      if (room) seat = seats.find((each) => each.room === room) ?? { room, token: null, members: [] };
+      else if (seats.length) seat = seats[0]; // the page came from the cache, and its member is gone
+      else await sleep(RETRY_MS);
+    }
+    [this.#room, this.#token, this.#members] = [seat.room, seat.token, seat.members];
+    if (fragment.has("token")) this.#saveSeat(this.#token);
+    const tab = load("sessionStorage", "failover.tab", {});
+    if (this.#token && tab.token === this.#token) {
+      this.#calls.unshift(...tab.calls.map((call) => ({ ...call, isUncertain: "number" in call.body })));
+      this.#event ??= tab.event;
+    }
+  }
+
+  async #askForName(route) {
+    const hello = this.#code ? await this.#ask("hello", { code: this.#code }) : { status: 403 };
+    if (hello.status === 200) {
+      this.#members = hello.members;
+      // The token may be in another member's storage. Visit each of them, and end at this one again.
+      const others = hello.members.filter((each) => !hello.own_addresses.includes(each));
+      const stops = route === null ? [...others, location.host] : route.split(",");
+      const known = stops.filter((each) => hello.members.includes(each));
+      const replies = await Promise.all(known.map((each) => this.#ping(originOf(each), PROBE_TIMEOUT_MS)));
+      const [next, ...rest] = known.filter((_, index) => replies[index].status === 200);
+      if (next && next !== location.host) {
+        location.replace(`${originOf(next)}/${this.#code}#route=${rest.join(",")}`);
+        await sleep(REQUEST_TIMEOUT_MS);
+        window.stop();
+      }
+    }
+    const { title = "", former_names: formerNames = [], error: notice = "" } = hello;
+    this.#change({ status: "joining", needsCode: hello.status !== 200, title, formerNames, notice });
+  }
+
+  async #join(name, code) {
+    if (this.status !== "joining" || this.#token) throw new Error("You have already joined.");
+    // Store the token first, so that a reload finds the seat even if the response never arrives.
+    const token = (this.#newToken ??= randomHex(16));
+    this.#saveSeat(token);
+    const response = await this.#ask("join", { token, code, name });
+    if (response.status === 403) this.#change({ needsCode: true });
+    if (response.status !== 200) throw new Error(response.error);
+    this.#token = token;
+    this.#event = 0;
+    this.#wake();
+    await this.#until(() => this.status !== "joining");
+  }
+
+  #saveSeat(token) {
+    const others = load("localStorage", "failover.seats", []).filter((each) => each.room !== this.#room);
+    const seat = { room: this.#room, token, members: this.#members };
+    save("localStorage", "failover.seats", [seat, ...others].slice(0, SEATS_KEPT));
+  }
+
+  #saveTab() {
+    const calls = this.#calls.map(({ name, body }) => ({ name, body }));
+    save("sessionStorage", "failover.tab", { token: this.#token, event: this.#event, calls });
+  }
+
+  // --- members ---
+
+  #ping(origin, timeoutMs, aborter) {
+    return post(origin, "ping", { room: this.#room }, timeoutMs, aborter);
+  }
+
+  /** Send a request, through as many members as it takes. Calls `onRetry` if an attempt may have had an effect. */
+  async #ask(path, body, onRetry = () => {}) {
+    for (;;) {
+      const response = await this.#attempt(path, body, REQUEST_TIMEOUT_MS);
+      if (isFinal(response) || (response.status === 429 && path !== "call")) return response;
+      onRetry();
+    }
+  }
+
+  /** Send a request to the current member. If that fails, switch to another member before returning. */
+  async #attempt(path, body, timeoutMs) {
+    await this.#search;
+    const aborter = new AbortController();
+    this.#inFlight.add(aborter);
+    const response = await post(this.#origin, path, { room: this.#room, ...body }, timeoutMs, aborter);
+    const wasCurrent = this.#inFlight.delete(aborter);
+    if (response.status === 429) await sleep(RETRY_MS);
+    else if (!isFinal(response) && wasCurrent) await (this.#search ??= this.#findMember());
+    return response;
+  }
+
+  #use(origin) {
+    this.#origin = origin;
+    for (const aborter of this.#inFlight) aborter.abort();
+    this.#inFlight.clear();
+  }
+
+  async #findMember() {
+    this.#stopMoving();
+    const isRepeated = performance.now() - this.#searchedAt < RETRY_MS;
+    const timer = setTimeout(() => this.player && this.#change({ status: "reconnecting" }), NOTICE_AFTER_MS);
+    if (isRepeated) await sleep(RETRY_MS); // a member that answers pings can still fail other requests
+    this.#use(await this.#firstToAnswer(true));
+    clearTimeout(timer);
+    this.#searchedAt = performance.now();
+    this.#search = null;
+  }
+
+  /** Ping all members, and resolve to the first that is running. With `isPatient`, keep trying until one answers. */
+  #firstToAnswer(isPatient) {
+    return new Promise((resolve) => {
+      let isOver = false;
+      const aborters = [];
+      const finish = (origin) => {
+        isOver = true;
+        for (const aborter of aborters) aborter.abort();
+        resolve(origin);
+      };
+      const probe = async (origin, index) => {
+        do {
+          const reply = await this.#ping(origin, REQUEST_TIMEOUT_MS, (aborters[index] = new AbortController()));
+          if (reply.is_paused) await sleep(PROBE_TIMEOUT_MS); // prefer a member that can reach the host
+          if (reply.status === 200 && (isPatient || !reply.is_paused)) return finish(origin);
+          await sleep(RETRY_MS);
+        } while (isPatient && !isOver);
+      };
+      [...new Set([location.origin, ...this.#members.map(originOf)])].forEach(probe);
+      if (!isPatient) setTimeout(finish, PROBE_TIMEOUT_MS, null);
+    });
+  }
+
+  // --- the state ---
+
+  /** Poll until the guest is no longer in the room. */
+  async #follow() {
+    let polled = null;
+    for (;;) {
+      if (document.hidden && polled) {
+        polled = null; // a locked phone counts as disconnected, even if its browser keeps running
+        await this.#until(() => !document.hidden);
+      }
+      await this.#search;
+      const origin = this.#origin;
+      const body = { token: this.#token, revision: this.#revision, event: this.#event, wait: origin === polled };
+      const response = await this.#attempt("poll", body, body.wait ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS);
+      if (response.status === 410 || response.status === 400) return;
+      polled = response.status === 200 ? origin : null;
+      if (!polled) continue;
+      this.#update(response);
+      if (response.is_paused) {
+        const running = await this.#firstToAnswer(false);
+        if (running && running !== this.#origin) this.#use(running);
+      } else if (origin !== location.origin) this.#move();
+    }
+  }
+
+  #update({ revision, timers, is_paused: isPaused, missing, state, event, events = [], has_missed_events }) {
+    [this.#revision, this.#timers, this.#timersAt] = [revision, timers, performance.now()];
+    const status = this.status === "left" ? "left" : isPaused ? "paused" : "connected";
+    if (state) {
+      const { members, number, ...properties } = state;
+      this.#number = Math.max(this.#number, number);
+      if (String(members) !== String(this.#members)) {
+        this.#members = members;
+        this.#saveSeat(this.#token);
+      }
+      const hasMissed = has_missed_events && this.#event !== 0;
+      this.#event = event;
+      this.#saveTab();
+      this.#change({ ...properties, status, missing });
+      if (hasMissed) this.#emit("missed");
+      for (const value of events) this.#emit("event", value);
+    } else if (status !== this.status || String(missing) !== String(this.missing)) this.#change({ status, missing });
+  }
+
+  #change(properties) {
+    Object.assign(this, properties);
+    this.#emit("change");
+    this.#wake();
+  }
+
+  #emit(type, value) {
+    for (const entry of [...this.#listeners]) {
+      try {
+        if (entry.type === type) entry.listener(value);
+      } catch (error) {
+        console.error(error); // a bug in the page must not stop the connection
+      }
+    }
+  }
+
+  async #until(condition) {
+    while (!condition()) await new Promise((resolve) => this.#wakers.push(resolve));
+  }
+
+  #wake() {
+    for (const resolve of this.#wakers.splice(0)) resolve();
+  }
+
+  // --- moving the page to the current member's origin ---
+
+  #isQuiet() {
+    const isEdited = (field) => !["checkbox", "radio"].includes(field.type) && field.value !== field.defaultValue;
+    const hasDraft = [...document.querySelectorAll("input, textarea")].some(isEdited);
+    return this.mayReload && !this.#calls.length && !hasDraft && performance.now() - this.#usedAt > QUIET_MS;
+  }
+
+  async #move() {
+    if (this.#isMoving || !this.#isQuiet()) return;
+    const attempt = (this.#isMoving = {});
+    const home = await this.#ping(location.origin, PROBE_TIMEOUT_MS);
+    const isHomeBack = home.status === 200 && !home.is_paused;
+    const target = isHomeBack ? home : await this.#ping(this.#origin, PROBE_TIMEOUT_MS);
+    if (this.#isMoving !== attempt) return;
+    this.#isMoving = false;
+    if (isHomeBack) this.#use(location.origin);
+    else if (target.status === 200 && this.#isQuiet() && this.#origin !== location.origin) {
+      this.#isMoving = "navigating";
+      const seat = new URLSearchParams({ room: this.#room, token: this.#token, event: this.#event });
+      location.replace(`${this.#origin}${location.pathname}#${seat}`);
+    }
+  }
+
+  #stopMoving() {
+    if (this.#isMoving === "navigating") window.stop();
+    this.#isMoving = false;
+  }
+
+  #onUse() {
+    this.#usedAt = performance.now();
+    this.#stopMoving();
+  }
+
+  // --- calls ---
+
+  #call(name, body) {
+    const result = new Promise((resolve, reject) => {
+      const text = JSON.stringify(body);
+      const call = { name, body: { ...JSON.parse(text), id: randomHex(8) }, resolve, reject };
+      if (!this.player || this.#isOut) this.#reject(call, "You are not in this room.");
+      else if (new Blob([text]).size > BODY_SIZE_MAX - 256) this.#reject(call, "That move is too large.");
+      else if (this.#calls.length >= PENDING_MAX) this.#reject(call, "Too many moves are still pending.");
+      else {
+        this.#onUse();
+        this.#calls.push(call);
+        this.#saveTab();
+        this.#change({});
+      }
+    });
+    result.catch(() => {}); // the "rejected" event reports it too
+    return result;
+  }
+
+  get #isOut() {
+    return this.status === "removed" || this.status === "left";
+  }
+
+  #reject(call, reason) {
+    call.reject?.(new Error(reason));
+    this.#emit("rejected", { name: call.name, reason });
+  }
+
+  async #sendCalls() {
+    for (;;) {
+      await this.#until(() => this.#calls.length && this.player);
+      const [call] = this.#calls;
+      const response = await this.#deliver(call);
+      const hasLeft = call.body.type === "leave" && [200, 410].includes(response.status);
+      // After `continue_alone`, the state may never reach this revision.
+      const shown = this.#until(() => !(this.#revision < response.revision) || this.#isOut);
+      if (!hasLeft) await Promise.race([shown, sleep(REQUEST_TIMEOUT_MS)]);
+      this.#calls.shift();
+      this.#saveTab();
+      this.#change(hasLeft ? { status: "left" } : {});
+      const reason = hasLeft ? null : (response.error ?? response.rejected);
+      if (reason === null) call.resolve?.(response.value);
+      else this.#reject(call, reason);
+    }
+  }
+
+  async #deliver(call) {
+    for (;;) {
+      call.body.number ??= ++this.#number;
+      this.#saveTab();
+      const response = await this.#ask("call", { ...call.body, token: this.#token }, () => (call.isUncertain = true));
+      if (response.status !== 409) return response;
+      // Another tab has made calls. The room remembers only the last one, so ours may have preceded them.
+      this.#number = Math.max(this.#number, response.number);
+      if (call.isUncertain && response.number > call.body.number) {
+        return { error: "Your seat was used in another tab, so this move may not have counted." };
+      }
+      delete call.body.number;
+      call.isUncertain = false;
+    }
+  }
+}
+
+export function connect(options) {
+  return new Room(options);
+}
