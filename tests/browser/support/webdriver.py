@@ -74,7 +74,7 @@ class Browser:
         """Wait for a visible button labeled `words`, and click it."""
         script = (
             "return [...document.querySelector(arguments[0])?.querySelectorAll('button') ?? []]"
-            ".find((button) => button.innerText === arguments[1] && button.checkVisibility())"
+            ".find((each) => [each.innerText, each.ariaLabel].includes(arguments[1]) && each.checkVisibility())"
         )
 
         def try_click() -> bool:
@@ -97,6 +97,15 @@ class Browser:
         self._ask("POST", f"/element/{element}/clear")
         self._ask("POST", f"/element/{element}/value", {"text": text})
 
+    def press(self, keys: str) -> None:
+        """Type into whichever element has the focus."""
+        element = self._ask("GET", "/element/active")[ELEMENT]
+        self._ask("POST", f"/element/{element}/value", {"text": keys})
+
+    def mouse(self, event: str, x: float, y: float) -> None:
+        """Send "mousePressed" or "mouseReleased" for the left button at a position in the window."""
+        self._command("Input.dispatchMouseEvent", type=event, x=x, y=y, button="left", clickCount=1)
+
     def choose(self, selector: str, value: str) -> None:
         """Select a value in a drop-down list."""
         script = "const list = document.querySelector(arguments[0]); list.value = arguments[1];"
@@ -107,10 +116,10 @@ class Browser:
         entries = self._ask("POST", "/se/log", {"type": "browser"})
         return [entry["message"] for entry in entries if entry["level"] == "SEVERE"]
 
-    def look_like(self, width: int, height: int, *, is_dark: bool = False) -> None:
-        """Emulate a screen size and a light or dark color scheme."""
+    def look_like(self, width: int, height: int, *, is_dark: bool = False, is_phone: bool = False) -> None:
+        """Emulate a screen size and a light or dark color scheme. A phone obeys the page's viewport tag."""
         self._command(
-            "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False
+            "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=is_phone
         )
         scheme = {"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}
         self._command("Emulation.setEmulatedMedia", features=[scheme])
