@@ -36,7 +36,7 @@ class Pages:
     def __init__(self, game: type[Game[Any]]) -> None:
         self._folder = _page_folder(game).resolve()
         self._readers = trio.CapacityLimiter(READERS_MAX)
-        if not (self._folder / "index.html").is_file():
+        if game.guest_page is not None and not (self._folder / "index.html").is_file():
             raise UsageError(f"{game.__name__}.guest_page must be a folder with an index.html, got {self._folder}")
 
     async def respond(self, path: str) -> Response:

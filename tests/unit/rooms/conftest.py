@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.unit.rooms.support.phones import Wifi
 from tests.unit.rooms.support.players import Party
 
 
@@ -13,3 +14,8 @@ async def party(nursery, rooms_folder):
     yield party
     for laptop in party.laptops:
         await laptop.close()
+
+
+@pytest.fixture
+async def wifi(party, monkeypatch):
+    return Wifi(party, monkeypatch)

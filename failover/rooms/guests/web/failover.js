@@ -12,6 +12,7 @@ const RETRY_MS = 200;
 const NOTICE_AFTER_MS = 1000;
 const QUIET_MS = 1000;
 const BODY_SIZE_MAX = 65536;
+const KEEPALIVE_MAX = 4096;
 const PENDING_MAX = 256;
 const SEATS_KEPT = 8;
 
@@ -41,6 +42,7 @@ async function post(origin, path, body, timeoutMs = REQUEST_TIMEOUT_MS, aborter 
   try {
     // The default content type is plain text, which spares a CORS preflight.
     const options = { method: "POST", body: JSON.stringify(body), signal: aborter.signal };
+    options.keepalive = path === "call" && options.body.length < KEEPALIVE_MAX; // outlives a page that is leaving
     const response = await fetch(`${origin}/api/${path}`, options);
     clearTimeout(timer);
     timer = setTimeout(() => aborter.abort(), BODY_TIMEOUT_MS);
