@@ -54,6 +54,18 @@ class Browser:
         """Load a page."""
         self._ask("POST", "/url", {"url": url})
 
+    def reload(self) -> None:
+        """Press the reload button."""
+        self._ask("POST", "/refresh")
+
+    def back(self) -> None:
+        """Press the back button."""
+        self._ask("POST", "/back")
+
+    def run_on_each_page(self, script: str) -> None:
+        """Run a script in every page that is loaded from now on, before the page's own scripts."""
+        self._command("Page.addScriptToEvaluateOnNewDocument", source=f"{{{script}}}")
+
     def run(self, script: str, *arguments: object) -> Any:
         """Run a script in the page and return its result."""
         return self._ask("POST", "/execute/sync", {"script": script, "args": arguments})

@@ -95,11 +95,13 @@ class Room {
   #search = null;
   #searchedAt = -Infinity;
   #usedAt = -Infinity;
+  #typedIn = new Set();
   #isMoving = false;
 
   constructor({ replay = false } = {}) {
     this.#event = replay ? 0 : null;
     for (const type of ["pointerdown", "keydown", "input"]) addEventListener(type, () => this.#onUse(), true);
+    addEventListener("beforeinput", (event) => this.#typedIn.add(event.target), true);
     document.addEventListener("visibilitychange", () => this.#wake());
     queueMicrotask(() => this.#run());
   }
@@ -369,8 +371,8 @@ class Room {
   // --- moving the page to the current member's origin ---
 
   #isQuiet() {
-    const isEdited = (field) => !["checkbox", "radio"].includes(field.type) && field.value !== field.defaultValue;
-    const hasDraft = [...document.querySelectorAll("input, textarea")].some(isEdited);
+    const isDraft = (field) => field.offsetParent && field.value && field.value !== field.defaultValue;
+    const hasDraft = [...this.#typedIn].some(isDraft);
     return this.mayReload && !this.#calls.length && !hasDraft && performance.now() - this.#usedAt > QUIET_MS;
   }
 
@@ -397,6 +399,7 @@ class Room {
 
   #onUse() {
     this.#usedAt = performance.now();
+    for (const field of this.#typedIn) if (!field.isConnected) this.#typedIn.delete(field);
     this.#stopMoving();
   }
 
