@@ -20,6 +20,15 @@ from tests.ui.support.screen import Display
 
 pytestmark = pytest.mark.long
 
+FETCH_GUEST_FILES = """\
+    from urllib.parse import urljoin
+    from urllib.request import urlopen
+
+    assert room.qr_code()
+    assert b"function connect" in urlopen(urljoin(room.url, "failover.js")).read()
+    print(urlopen(room.url).read().decode())
+"""
+
 
 def pack_and_unpack(folder: Path, *arguments: str) -> Path:
     """Pack a game, unpack its archive elsewhere as a friend would, and return the unpacked folder."""
@@ -70,15 +79,19 @@ def test_packed_hexhold_runs_the_showcase(hexhold, tmp_path):
     assert (len(figures["kills"]), figures["lost"], figures["doubled"]) == (1, 0, 0)
 
 
-def test_the_readme_game_runs_when_packed_with_its_data(tmp_path):
+def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(tmp_path):
     (source,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
     greeting = "import pathlib\nprint((pathlib.Path(__file__).parent / 'art' / 'title.txt').read_text())\n"
-    (tmp_path / "guess.py").write_text(greeting + source, encoding="utf-8")
+    source = source.replace("    min_players,", "    guests, guest_page = True, 'page'\n    min_players,")
+    (tmp_path / "guess.py").write_text(greeting + source + FETCH_GUEST_FILES, encoding="utf-8")
+    (tmp_path / "page").mkdir()
+    (tmp_path / "page" / "index.html").write_text("My page")
     (tmp_path / "art").mkdir()
     (tmp_path / "art" / "title.txt").write_text("Guess!")
-    program = pack_and_unpack(tmp_path, "guess.py", "--data", "art") / "guess"
+    program = pack_and_unpack(tmp_path, "guess.py", "--data", "art", "--data", "page") / "guess"
     environment = environment_without_python(tmp_path)
     done = subprocess.run(
         (program, "Ada"), env=environment, input="0\n", capture_output=True, text=True, check=True
     )
-    assert done.stdout.startswith("Guess!\nRoom code: ") and done.stdout.endswith("Higher.\n")
+    assert done.stdout.startswith("Guess!\nRoom code: ") and done.stdout.endswith("Higher.\nMy page\n")
+    assert (program.parent / "_internal/failover/rooms/guests/web/index.html").is_file()

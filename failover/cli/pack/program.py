@@ -122,6 +122,8 @@ class Recipe:
 _LIBRARY = Path(failover.__file__).parent
 _OPTIONAL_IMPORTS = ("tkinter", "numpy", "PIL", "IPython")
 """Packages that our dependencies import only on request. PyInstaller includes them if they are installed."""
+_GUEST_FILES = (_LIBRARY / "rooms" / "guests" / "web", "failover/rooms/guests/web")
+"""The built-in page and `failover.js`. Every game gets them, because a build cannot tell if it has guests."""
 SIDECAR_COMMANDS = ("sidecar", "witness", "relay", "doctor", "ticket")
 SIDECAR = Recipe(
     name="failover",
@@ -163,7 +165,7 @@ def game_recipe(game: str, name: str | None, data: Sequence[Path]) -> Recipe:
         script=script,
         paths=[script.parents[1]] if package else [],
         packages=[package] if package else [],
-        data=[(path.absolute(), path.resolve().name if path.is_dir() else ".") for path in data],
+        data=[_GUEST_FILES, *((path.absolute(), path.resolve().name if path.is_dir() else ".") for path in data)],
     )
     return _for_hexhold(recipe) if package == "demo_game" else recipe
 

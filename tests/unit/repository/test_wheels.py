@@ -12,6 +12,7 @@ DATA_FILES = (
     "failover/py.typed",
     "demo_game/py.typed",
     "failover/http/member_api/page/*.*",
+    "failover/rooms/guests/web/*.*",
     "failover/sidecar/clients/*.*",
 )
 
