@@ -30,6 +30,7 @@ LEASE_S = 120
 """The lease of the test mapping, in case it cannot be removed. Many routers grant no shorter one."""
 NAT_SOCKETS = 3
 GUEST_PORTS = range(8350, 8370)
+"""A copy of the gateway's range, so that the packed sidecar need not include the rooms package."""
 
 
 class Sighting(NamedTuple):

@@ -17,6 +17,7 @@ from failover.net.port_mapping.protocol import Mapping, MappingFailed, NoPublicA
 from failover.net.relay.names import parse
 from failover.net.sockets import UdpTransport
 from failover.node.discovery.relay_lookup import RelayProbe
+from failover.rooms.guests import server
 
 LOCAL, PUBLIC = "192.168.1.10", "11.22.1.1"
 A, A_OTHER_PORT, B = Address("11.22.2.1", 7790), Address("11.22.2.1", 7791), Address("11.22.3.1", 7790)
@@ -86,6 +87,10 @@ def test_a_limitation_of_the_router_gets_advice_but_is_no_failure(found, expecte
 
 def test_a_test_mapping_that_could_not_be_removed_is_reported():
     assert "remains for 120 s" in lines(findings(mapping=MAPPED, is_mapping_removed=False))[4].text
+
+
+def test_the_ports_that_are_checked_are_those_that_games_use():
+    assert doctor_checks.GUEST_PORTS == server.PORTS
 
 
 def test_phones_get_the_first_free_port_and_busy_ports_are_only_a_warning(monkeypatch):
