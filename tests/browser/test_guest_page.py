@@ -95,8 +95,11 @@ def test_markup_stays_text_from_the_lobby_to_the_rematch(phone, open_room):
     phone.browser.until_text("#result", f"{MARKUP} wins!")
     assert MARKUP in phone.browser.text("#lobby"), "the id in `wins` is shown as a name"
     assert phone.browser.run("return document.images.length") == 0
-    room.ready()
+    phone.tap("Just watch")
+    phone.browser.until_text("#players", "You · Watching")
+    phone.tap("Take a seat")
     phone.tap("Play again")
+    room.ready()
     until(room, lambda: room.match == 2)
 
 
@@ -147,7 +150,7 @@ def test_a_guest_who_owns_the_room_manages_the_lobby(phone, open_room):
     phone.tap("Set options")
     until(room, lambda: (room.lobby.theme, room.lobby.is_timed) == ("food", True))
     phone.tap("Add bot")
-    phone.tap("Remove Bot")
+    phone.tap("Remove Bot 1")
     assert phone.layout_flaws() == []
     phone.tap("Remove")
     phone.until_shown("Waiting for 1 more player.")
@@ -157,14 +160,6 @@ def test_a_guest_who_owns_the_room_manages_the_lobby(phone, open_room):
     phone.tap("Leave")
     phone.tap("Leave game")
     phone.until_shown("You left the game")
-
-
-def test_a_guest_watches_and_takes_a_seat_again(phone, open_room):
-    phone.join(open_room(Words).url, "Ben")
-    phone.tap("Just watch")
-    phone.until_shown("You are watching.")
-    phone.tap("Take a seat")
-    phone.until_shown("The match starts when everyone is ready.")
 
 
 def test_a_wrong_code_can_be_corrected_and_a_kick_is_explained(phone, open_room):
@@ -182,6 +177,8 @@ def test_a_wrong_code_can_be_corrected_and_a_kick_is_explained(phone, open_room)
     until(room, lambda: len(room.lineup) == 2)
     room.kick("Ben").result()
     phone.until_shown("You were removed")
+    phone.tap("Join again")
+    phone.field("Code")
 
 
 def test_a_full_room_is_explained(phone, open_room):
@@ -194,9 +191,15 @@ def test_a_full_room_is_explained(phone, open_room):
     phone.browser.until_text("#notice", "full")
 
 
-def test_a_lost_connection_shows_a_banner(phone, open_room):
+def test_a_pause_and_a_lost_connection_each_show_a_banner(phone, open_room):
     room = open_room(Words)
     phone.join(room.url, "Ben")
+    phone.browser.run(  # a real pause needs a second computer that freezes
+        "const json = Response.prototype.json; Response.prototype.json = async function () {"
+        "return {...await json.call(this), is_paused: true, missing: ['Cleo']} }"
+    )
+    room.ready()
+    phone.browser.until_text("#banner", "Paused. Waiting for Cleo.")
     room.close()
     phone.browser.until_text("#banner", "Reconnecting")
     phone.browser.run("const now = performance.now.bind(performance); performance.now = () => now() + 60_000")

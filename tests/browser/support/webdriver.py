@@ -94,6 +94,8 @@ class Browser:
             if element is None:
                 return False
             try:
+                # The driver would not scroll to a button that a sticky header covers.
+                self.run("arguments[0].scrollIntoView({block: 'center'})", element)
                 self._ask("POST", f"/element/{element[ELEMENT]}/click")
             except AssertionError as error:
                 if "stale element" not in str(error):

@@ -21,7 +21,7 @@ function createButton(action, send) {
 
 function createForm(action, send) {
   const fields = action.inputs.map(createField);
-  const button = element("button", { className: "move", dir: "auto" });
+  const button = element("button", { className: action.is_lobby_move ? "move" : "primary", dir: "auto" });
   const node = element("form", { className: "card" }, ...fields.map((field) => field.node), button);
   const typed = [...node.querySelectorAll("input:not([type=checkbox])")];
   node.onsubmit = whileBusy(node, async () => {

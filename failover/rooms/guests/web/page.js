@@ -7,14 +7,15 @@ import { describe, humanize, names, render } from "./values.js";
 
 const HINT_AFTER_MS = 8000;
 const HINT = "Check that this phone is on the same Wi-Fi as the game, or scan the QR code again.";
+const REPLY_FLOATS_MS = 3000;
 const LOG_LENGTH = 8;
 const URGENT_SECONDS = 5;
 
 /** The order of the room's sections in each phase. */
 const LAYOUTS = {
-  lobby: "players lobby actions controls reply log footer result view",
+  lobby: "controls players lobby actions reply log footer result view",
   playing: "view actions controls reply log players lobby footer result",
-  over: "result controls view actions reply players lobby log footer",
+  over: "result controls view players lobby actions reply log footer",
 };
 
 const ui = Object.fromEntries([...document.querySelectorAll("[id]")].map((node) => [node.id, node]));
@@ -23,6 +24,7 @@ const shownValues = new Map();
 let shownStage = "";
 let joinError = "";
 let offlineSince = null;
+let repliedAt = 0;
 
 const isSeated = () => room.player !== null && room.player.seat >= 0;
 const roster = () => (room.phase === "playing" ? room.players : room.lineup);
@@ -66,13 +68,14 @@ function statusText() {
   return [headline, `The ${room.phase === "over" ? "next " : ""}match starts when everyone is ready.`];
 }
 
-/** Update what depends on the time: the timer and the connection banner. */
+/** Update what depends on the time: the timer, the reply's position and the connection banner. */
 function tick() {
   const left = isInRoom() ? room.timeLeft() : null;
   const seconds = Math.ceil(Math.max(0, left));
   ui.timer.hidden = left === null;
   ui.timer.classList.toggle("urgent", seconds <= URGENT_SECONDS);
   setText(ui.timer, `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`);
+  ui.reply.classList.toggle("floating", performance.now() - repliedAt < REPLY_FLOATS_MS);
 
   const isOffline = room.status === "connecting" || room.status === "reconnecting";
   offlineSince = isOffline ? (offlineSince ?? performance.now()) : null;
@@ -87,12 +90,13 @@ function tick() {
 
 const showFormerNames = keyedList(ui.former, String, (name) => {
   const onclick = whileBusy(ui.join, () => join(name));
-  return { node: element("button", { type: "button", onclick }, `Continue as ${name}`), update() {} };
+  return { node: element("button", { type: "button", className: "primary", onclick }, `Continue as ${name}`), update() {} };
 });
 
 function updateJoinForm() {
   ui["code-field"].hidden = ui.code.disabled = !room.needsCode;
   showFormerNames(room.formerNames);
+  ui["join-button"].classList.toggle("primary", !room.formerNames.length);
 }
 
 async function join(name) {
@@ -118,17 +122,19 @@ function updateRoom() {
   for (const each of [...room.players, ...room.lineup, ...room.spectators]) names.set(each.id, each.name);
   if (shownStage !== `${phase} ${room.match}`) {
     shownStage = `${phase} ${room.match}`;
-    setChildren(ui.room, LAYOUTS[phase].split(" ").map((id) => ui[id]));
     ui.reply.replaceChildren();
     if (!document.activeElement.matches("#actions input")) scrollTo(0, 0);
   }
+  setChildren(ui.room, LAYOUTS[phase].split(" ").map((id) => ui[id]));
   showValue(ui.result, phase === "over" ? room.result : null);
   showValue(ui.view, phase === "lobby" ? null : room.view);
   showValue(ui.lobby, room.lobby);
   showActions(room.actions);
 
+  // A player of the last match who has given up the seat is in neither `lineup` nor `spectators`.
   const seated = new Set(roster().map((each) => each.id));
-  const watching = room.spectators.filter((each) => !seated.has(each.id));
+  const isWatching = (each) => !seated.has(each.id) && each.is_connected && !each.has_left && !each.is_bot;
+  const watching = [...room.players, ...room.spectators].filter(isWatching).map((each) => ({ ...each, seat: -1 }));
   showPlayers([...roster(), ...watching]);
   setText(ui.players.firstElementChild, `Players (${roster().length} of ${rules.max_players})`);
 
@@ -164,6 +170,7 @@ function createPlayerRow(player) {
     player = latest;
     const isMe = player.id === room.player?.id;
     const marks = { You: isMe, Owner: player.is_owner, Bot: player.is_bot, Watching: player.seat < 0 };
+    marks[`Seat ${player.seat}`] = room.phase === "playing" && player.seat >= 0; // views refer to players by seat
     const state = stateOf(player);
     setText(name, player.name);
     setText(roles, Object.keys(marks).filter((mark) => marks[mark]).join(" · "));
@@ -181,6 +188,12 @@ function stateOf(player) {
   return player.is_ready && room.phase !== "playing" ? "Ready" : "";
 }
 
+function unusedBotName() {
+  let number = 1;
+  while (room.lineup.some((each) => each.name === `Bot ${number}`)) number += 1;
+  return `Bot ${number}`;
+}
+
 /** Show the return value or the rejection of a call. Resolves to whether the call succeeded. */
 async function report(call) {
   try {
@@ -195,12 +208,14 @@ async function report(call) {
 function showReply(value, className) {
   // A new node restarts the animation, which tells a repeated reply from no reply.
   ui.reply.replaceChildren(...(value == null ? [] : [element("p", { className, dir: "auto" }, describe(value))]));
+  repliedAt = performance.now();
+  tick();
 }
 
 function log(value) {
   const list = ui.log.lastElementChild;
   const hasFields = value?._type && Object.keys(value).length > 1;
-  const kind = hasFields ? [element("span", { className: "key" }, `${humanize(String(value._type))} `)] : [];
+  const kind = hasFields ? [element("span", { className: "key" }, `${humanize(String(value._type))}: `)] : [];
   list.prepend(element("li", { dir: "auto" }, ...kind, describe(value)));
   list.children[LOG_LENGTH]?.remove();
   ui.log.hidden = false;
@@ -241,7 +256,7 @@ ui.ready.onclick = () => report(room.ready(!room.player.is_ready));
 ui.start.onclick = () => report(room.start());
 ui.watch.onclick = () => report(room.watch());
 ui["take-seat"].onclick = () => report(room.takeSeat());
-ui["add-bot"].onclick = () => report(room.addBot());
+ui["add-bot"].onclick = () => report(room.addBot(unusedBotName()));
 ui.leave.onclick = () => askFirst("Leave the game? You will lose your place.", "Leave game", () => room.leave());
 
 room.on("change", update);

@@ -35,7 +35,7 @@ export function describe(value, depth = 0) {
   const others = fields.filter(([, each]) => typeof each !== "string");
   const isPlain = value._type && fields.length === 2 && others.length < 2;
   if (isPlain && others.every(([, each]) => typeof each === "number")) {
-    return fields.map(([, each]) => inner(each)).join(" ");
+    return fields.map(([, each]) => inner(each)).join(fields.some(([, each]) => names.has(each)) ? " · " : " ");
   }
   return shorten(fields.map(([key, each]) => `${keyText(key, value)}: ${inner(each)}`).join(" · "));
 }
