@@ -17,6 +17,7 @@ GENERATED = {DOCS / "reference" / "commands.md", *DOCS.glob("reference/api/*.md"
 MANUAL = sorted({ROOT / "README.md", *DOCS.rglob("*.md")} - GENERATED)
 SAMPLES = {
     "shipping/games.py": {"godot": 1, "node": 1, "unity": 1},
+    "browser/test_guest_manual.py": {"play-from-a-phone": 4},
     "processes/test_add_to_your_game.py": {"add-to-your-game": 3},
     "processes/test_how_to.py": {
         "ask-once": 1,
