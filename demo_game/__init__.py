@@ -6,6 +6,7 @@
     play/        the host's server function, the players' choices, and the recording of their games
     client/      a player's connection to a game, which every front end uses
     terminal/    the text interface, and the automatic player without an interface
+    party/       Silly Questions, a separate game for phones, built on `failover.rooms`
     window/      the graphical interface
     showcase/    a demonstration that runs local players and repeatedly takes their host down
     cli/         the `demo-game` commands

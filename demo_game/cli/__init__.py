@@ -22,6 +22,7 @@ _COMMANDS: Final = {
     "solo": "table",
     "host": "table",
     "join": "table",
+    "party": "party",
     "replay": "files",
     "showcase": "showcase",
     "bot": "table",

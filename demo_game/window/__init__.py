@@ -8,6 +8,7 @@
     drawing/     shapes, text and widgets, and the painter that renders them
     data/        settings, saved and listed games, results and labels
     showcase/    the graphical version of the automatic failover demonstration
+    party/       the shared screen of the party game
     probe.py     records the contents of each frame for tests
 
 For each frame, the current screen builds a `Page`: a plain list of shapes, text and clickable areas, called

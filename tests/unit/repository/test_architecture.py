@@ -73,6 +73,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
 ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
 SHARED_WITNESS = ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_game")
 """The game's only private import: its `witness` command runs the code of `failover witness`."""
+PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
 # them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
 # sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
@@ -157,7 +158,7 @@ def http_server_breaks(tree: ast.AST) -> Iterator[str]:
 
 def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
     for name in imported(tree):
-        if (path, name) == SHARED_WITNESS:
+        if (path, name) == SHARED_WITNESS or ("party" in path and name in PUBLIC_IN_ROOMS):
             continue
         if path.startswith("demo_game/client/") and within(name, "pyglet", "rich", "click"):
             yield f"the client imports {name}, which belongs to a front end"
@@ -283,6 +284,7 @@ def test_every_public_name_is_documented():
         ("demo_game/play/session.py", "from failover.net import peer"),
         ("demo_game/play/session.py", "import failover.node"),
         ("demo_game/play/session.py", "import failover\nfailover.node.Node"),
+        ("demo_game/party/rules.py", "from failover.rooms.state import RoomState"),
         ("demo_game/table/table.py", "import pyglet.window"),
         ("demo_game/table/table.py", "\n" * LINES_MAX + "x = 1"),
     ],

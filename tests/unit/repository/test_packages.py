@@ -27,8 +27,8 @@ ORDERS = {
     " host events frame live reply link room saved saved_check"
     " invitation log_filter guests session tryout opening local __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
-    "demo_game": "portability rules table replay play client terminal showcase window cli __main__",
-    "demo_game.window": "macos_quit drawing data screens showcase *",
+    "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
+    "demo_game.window": "macos_quit drawing data screens showcase party *",
 }
 ROOT_MODULES_MAX, ROOT_PACKAGES_MAX = 10, 13
 

@@ -1,0 +1,1 @@
+"""The shared screen of Silly Questions: `layout.py` describes each frame, and `window.py` shows it."""

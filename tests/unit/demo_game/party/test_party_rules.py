@@ -1,0 +1,158 @@
+"""The rules of the party game."""
+
+from __future__ import annotations
+
+import pytest
+
+from demo_game.party.prompts import BOT_ANSWERS, PROMPTS
+from demo_game.party.rules import ANSWER_MAX, ROUNDS, SECONDS, Entry, SillyQuestions, normalized
+from failover.rooms import GameEvent, InvalidMove, LocalRoom
+from failover.testing import simulate
+
+NAMES = ["Ada", "Ben", "Cyn"]
+
+
+@pytest.fixture
+def room():
+    return LocalRoom(SillyQuestions, NAMES)
+
+
+def answer(room, **texts):
+    for name, text in texts.items():
+        room.send(name, SillyQuestions.answer, room.state.round, text)
+
+
+def vote(room, **texts):
+    for name, text in texts.items():
+        room.send(name, SillyQuestions.vote, text)
+
+
+def scores(room):
+    return [room.view(None).scores.get(player.id, 0) for player in room.players]
+
+
+def test_a_match_has_a_winner_and_a_rematch_has_new_questions(room):
+    prompts = set()
+    for _ in range(ROUNDS):
+        prompts.add(room.view(None).prompt)
+        answer(room, Ada="pear", Ben="fig", Cyn="apple")
+        vote(room, Ada="fig", Ben="pear", Cyn="pear")
+        assert room.view(None).entries == [
+            Entry("pear", ["Ada"], ["Ben", "Cyn"]),
+            Entry("fig", ["Ben"], ["Ada"]),
+            Entry("apple", ["Cyn"], []),
+        ]
+        room.advance(SECONDS["reveal"])
+    assert (room.phase, room.result, scores(room)) == ("over", ["Ada"], [6, 3, 0])
+    room.rematch()
+    assert scores(room) == [0, 0, 0]
+    assert len(prompts | set(room.state.prompts)) == 2 * ROUNDS
+
+
+def test_answers_are_secret_until_the_vote():
+    def seen_by_others(text):
+        room = LocalRoom(SillyQuestions, NAMES)
+        answer(room, Ada=text)
+        with pytest.raises(InvalidMove) as guess:
+            vote(room, Ben=BOT_ANSWERS[0])
+        actions = SillyQuestions().actions(room.state, room.players[1])
+        return room.view("Ben"), room.view(None), room.poll("Ben"), actions, str(guess.value)
+
+    assert seen_by_others(BOT_ANSWERS[0]) == seen_by_others("fig")
+
+
+def test_authors_and_votes_are_secret_until_the_reveal():
+    def seen_by_others(choice, **texts):
+        room = LocalRoom(SillyQuestions, NAMES)
+        answer(room, **texts, Cyn="apple")
+        vote(room, Ada=choice)
+        assert not any(isinstance(event, GameEvent) for event in room.poll("Cyn"))
+        return room.view("Cyn"), room.view(None), SillyQuestions().actions(room.state, room.players[2])
+
+    first = seen_by_others("fig", Ada="pear", Ben="fig")
+    assert first == seen_by_others("apple", Ada="fig", Ben="pear") == seen_by_others("fig", Ben="fig", Ada="pear")
+
+
+def test_equal_answers_share_their_votes_and_no_author_can_vote_for_them(room):
+    answer(room, Ada="fig", Ben=" fig\n", Cyn="apple")
+    for name in ("Ada", "Ben"):
+        with pytest.raises(InvalidMove, match="your own"):
+            vote(room, **{name: "fig"})
+    vote(room, Ada="apple", Ben="apple", Cyn="fig")
+    assert scores(room) == [1, 1, 2]
+
+
+def test_a_late_answer_does_not_count_for_the_next_question(room):
+    room.advance(SECONDS["writing"] + SECONDS["reveal"])
+    with pytest.raises(InvalidMove, match="time for answers is up"):
+        room.send("Ada", SillyQuestions.answer, 1, "fig")
+
+
+def test_the_timers_finish_a_match_in_which_no_player_moves(room):
+    room.advance(ROUNDS * sum(SECONDS.values()))
+    assert (room.phase, room.result) == ("over", [])
+
+
+def test_a_disconnected_player_is_not_waited_for(room):
+    room.disconnect("Cyn")
+    answer(room, Ada="pear", Ben="fig")
+    vote(room, Ada="fig", Ben="pear")
+    room.advance(ROUNDS * sum(SECONDS.values()))
+    assert sorted(room.result) == ["Ada", "Ben"]
+
+
+def test_a_departure_withdraws_the_answer_and_can_end_the_step():
+    room = LocalRoom(SillyQuestions, [*NAMES, "Dev"])
+    answer(room, Ada="pear", Ben="fig", Cyn="something rude")
+    room.leave("Cyn")
+    room.leave("Dev")
+    assert room.view(None).entries == [Entry("fig"), Entry("pear")]
+
+
+def test_a_late_joiner_inherits_nothing_with_a_vacated_seat():
+    room = LocalRoom(SillyQuestions, [*NAMES, *"DEFGHIJKL"])
+    answer(room, Ada="pear", Ben="fig")
+    room.advance(SECONDS["writing"])
+    room.leave("Ada")
+    room.join("Max")
+    assert (room.players[0].name, room.view("Max").answer) == ("Max", None)
+    vote(room, Max="pear")
+    room.advance(SECONDS["voting"])
+    assert room.view(None).entries[0] == Entry("pear", ["Ada"], ["Max"])
+    assert scores(room)[0] == 0
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("  two\r\n\tlines\u2028 ", "two lines"),
+        ("a\x00\x1b\u202e\u200b b", "a b"),
+        ("cafe\u0301", "café"),
+        ("👩\u200d🚀", "👩\u200d🚀"),
+        ("<img src=x onerror=alert(1)>", "<img src=x onerror=alert(1)>"),
+    ],
+)
+def test_answers_are_normalized(text, expected):
+    assert normalized(text) == expected
+
+
+@pytest.mark.parametrize("text", ["", " \n\u200b\u200d", "x" * (ANSWER_MAX + 1)])
+def test_an_empty_or_long_answer_is_rejected(room, text):
+    with pytest.raises(InvalidMove, match="1 to 60 characters"):
+        answer(room, Ada=text)
+
+
+def test_there_are_enough_questions_and_answers_for_bots():
+    assert len(set(PROMPTS)) == len(PROMPTS) >= 30
+    assert len({normalized(text) for text in BOT_ANSWERS}) > SillyQuestions.max_players
+
+
+def test_the_game_survives_simulated_faults():
+    points = []
+
+    def check(match):
+        points.extend(match.scores.values())
+        assert all(match.answers.get(voter) != text for voter, text in match.votes.items())
+
+    simulate(SillyQuestions, check=check, seeds=range(1), seconds=20)
+    assert any(points)
