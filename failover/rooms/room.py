@@ -224,7 +224,8 @@ class Room(Generic[View, Lobby, Live]):
         import segno  # noqa: PLC0415  # most games do not need this import
 
         image = io.BytesIO()
-        segno.make_qr(self.url).save(image, kind="png", scale=scale)
+        # Pure black would give a 1-bit grayscale image, which pyglet's own PNG decoder shows as a black square.
+        segno.make_qr(self.url).save(image, kind="png", scale=scale, dark="#111")
         return image.getvalue()
 
     @property
