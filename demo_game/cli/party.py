@@ -34,7 +34,7 @@ def party(code: str | None, new: bool) -> None:
 
         window = PartyWindow()
     except Exception as error:  # pyglet's platform-specific errors have no common base class
-        raise OSError(f"cannot open a window: {error}") from error
+        raise OSError(f"cannot open a window: {error}; check the display and its OpenGL driver") from error
     try:
         resumed = None if new or code is not None else opening.resume_game()
     except FailoverError as error:

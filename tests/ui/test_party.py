@@ -51,6 +51,7 @@ def test_two_phones_and_a_bot_play_a_round_across_a_crash_of_the_screen(screen, 
         window.sees_words("Vote on your phone")
         window.sees_words("{color")
         assert [text for text, width, room in window.facts["texts"] if width > room + 1] == []
+        eve.until_text("#ballot", AWKWARD)  # the vote would not wait for a phone that has yet to reconnect
         ada.click(MARKUP)
         eve.click(AWKWARD)
         window.sees_words("from Ada")
