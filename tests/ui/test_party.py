@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 
 import pytest
@@ -54,7 +55,7 @@ def test_two_phones_and_a_bot_play_a_round_across_a_crash_of_the_screen(screen, 
         eve.until_text("#ballot", AWKWARD)  # the vote would not wait for a phone that has yet to reconnect
         ada.click(MARKUP)
         eve.click(AWKWARD)
-        window.sees_words("from Ada")
+        window.see(lambda _: any(re.fullmatch(r"\+\d from .*Ada.*", text) for text in window.words), "Ada's vote")
         ada.until_text("#reveal", f"{MARKUP} · ")
         for phone in (ada, eve):
             assert phone.run("return [document.images.length, document.documentElement.scrollWidth <= 360]") == [
