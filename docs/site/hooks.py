@@ -12,7 +12,7 @@ from mkdocs.structure.files import File, Files
 ROOT = Path(__file__).parents[2]
 TOP = {"README.md": "start.md", "CONTRIBUTING.md": "contributing.md", "CHANGELOG.md": "changelog.md"}
 """Maps top-level files to their names on the site, where the name README.md belongs to the index of docs/."""
-BESIDE_THE_CODE = ("demo_game/*.md", "failover/net/**/*.md", "tests/guide/*.md")
+BESIDE_THE_CODE = ("demo_game/*.md", "failover/net/**/*.md", "failover/rooms/**/*.d.ts", "tests/guide/*.md")
 OUTSIDE = TOP | {
     name: name
     for pattern in ("LICENSE", *BESIDE_THE_CODE)

@@ -64,8 +64,8 @@ class Player:
     is_owner: bool = False
     """Whether the player may start a match early, add bots and kick players.
 
-    The owner is the connected person with the lowest seat, whichever computer is the host. If that is a guest, the
-    first connected person at a computer is an owner too.
+    The owner is the connected person with the lowest seat, whichever computer is the host. In a game with guests,
+    the first connected person at a computer is an owner too, and so is every shared screen.
     """
     is_bot: bool = False
     """Whether the seat was created by `Room.add_bot`. `Game.run_on_host` makes the moves of bots."""

@@ -46,13 +46,13 @@ class GuestReferee(Referee):
     def _dispatch(self, command: Any, sender: bytes | None) -> object:
         match command:
             case ["gateway", list(addresses), str(public_id), str(code)] if all(type(a) is str for a in addresses):
-                room = self._room
-                self._room = replace(
-                    room,
-                    gateways=room.gateways | {self._sender(sender).id: tuple(addresses)},
-                    public_id=room.public_id or public_id,
-                    guest_code=room.guest_code or code,
+                room = replace(
+                    self._room,
+                    gateways=self._room.gateways | {self._sender(sender).id: tuple(addresses)},
+                    public_id=self._room.public_id or public_id,
+                    guest_code=self._room.guest_code or code,
                 )
+                self._room = room.seated(room.players, room.spectators)  # a screen is an owner
                 return None
             case ["join", bytes(token_hash), str(address), float(now), str(code), str(name)]:
                 self._join(Guest(token_hash, address, now, self._room.event_count), code, name)

@@ -140,6 +140,7 @@ class RoomState:
         people = [each for each in (*players, *spectators) if not each.is_bot and not each.has_left]
         ranked = sorted(people, key=lambda each: not each.is_connected)
         owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]
+        owners += [each for each in people if each.id in self.watchers and each.id in self.gateways]  # the screens
 
         def placed(player: Player, seat: int) -> Player:
             return replace(player, seat=seat, is_owner=any(player is each for each in owners))

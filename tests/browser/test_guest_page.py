@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from failover.rooms import create_room
-from tests.browser.support.phone_games import Eights, Guess, Words
+from tests.browser.support.phone_games import Eights, Words
 from tests.browser.support.phones import Phone
 from tests.support.waiting import wait_for
 
@@ -42,20 +42,6 @@ def start(phone, room, name="Ben"):
     room.ready()
     phone.tap("Ready")
     until(room, lambda: room.phase == "playing")
-
-
-def test_the_readme_game_is_played_with_a_number_field(phone, open_room):
-    room = open_room(Guess)
-    start(phone, room)
-    assert phone.browser.run("return isSecureContext") == room.url.startswith("http://127.")
-    secret = room.view["secret"]
-    phone.fill("Number (1 to 100)", "1" if secret > 1 else "2")
-    phone.tap("Guess")
-    phone.until_shown("Higher." if secret > 1 else "Lower.")
-    assert phone.value("Number") == ""
-    phone.fill("Number", str(secret))
-    phone.tap("Guess")
-    phone.until_shown("Correct! Winners so far: Ben")
 
 
 def test_the_card_game_is_played_with_buttons(phone, open_room):

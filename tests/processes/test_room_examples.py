@@ -109,6 +109,18 @@ def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, obs
     assert game.running[3].wait(DEADLINE_S) == 0
 
 
+def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(terminals):
+    (program,) = blocks("README.md")
+    prefixes = ("failover.http", "failover.rooms.guests", "segno")
+    report = f"print([name for name in list(sys.modules) if name.startswith({prefixes})])"
+    game = terminals(f"{program}            {report}\n")
+    game.gather("Ada")
+    game.type(0, "50")
+    assert game.expect(0, r"^\[.*")[0] == "[]"
+    process = psutil.Process(game.running[0].pid)
+    assert process.net_connections("udp") and not process.net_connections("tcp")
+
+
 def test_tic_tac_toe_continues_when_the_host_is_killed(terminals, observer):
     game, names = terminals(EXAMPLES / "tic_tac_toe.py"), ["Ada", "Ben", "Cyn"]
     code = game.gather(*names)

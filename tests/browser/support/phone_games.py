@@ -1,6 +1,5 @@
-"""Games for the built-in page: two from the documentation, and one that uses every kind of input."""
+"""Games for the built-in page: one from the examples, and one that uses every kind of input."""
 
-import re
 import runpy
 from dataclasses import dataclass, field
 from typing import Any, Literal
@@ -9,22 +8,7 @@ from failover.rooms import Game, InvalidMove, action, lobby_move, move
 from tests.__main__ import ROOT
 
 
-def _readme_game() -> Any:
-    """Return the README's game class, without running the program below it."""
-    (source,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    names = {"__name__": __name__}
-    exec(source.partition("\nname, *code")[0], names)
-    return names["Guess"]
-
-
 _cards = runpy.run_path(str(ROOT / "docs/examples/cards/eights.py"), run_name=__name__)
-
-
-class Guess(_readme_game()):
-    guests = True
-
-    def actions(self, state, player):
-        return [action(Guess.guess, number=range(1, 101))]
 
 
 class Eights(_cards["Eights"]):

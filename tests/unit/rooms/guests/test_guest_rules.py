@@ -67,12 +67,14 @@ async def test_an_action_restores_its_arguments_exactly(wifi):
     assert response["value"] == repr(("pair", 2**60))
 
 
-async def test_the_first_guest_and_the_screen_are_owners_and_a_kick_replaces_the_code(wifi):
+async def test_the_first_guest_and_the_screens_are_owners_and_a_kick_replaces_the_code(wifi):
     screen, other = await wifi.screens(2)
     ann, bob, cat = [await wifi.guest(screen, name) for name in ("Ann", "Bob", "Cat")]
     players = (await ann.look())["players"]
     await screen.until(lambda room: len(room.players) == 3)
-    assert [each["is_owner"] for each in players] == [True, False, False] and screen.room.is_owner
+    other.seen()
+    assert [each["is_owner"] for each in players] == [True, False, False]
+    assert screen.room.is_owner and other.room.is_owner
     assert "owner" in (await bob.call("kick", player=players[2]["id"]))["rejected"]
     assert "computer" in (await ann.call("kick", player=other.room.player.id.hex()))["rejected"]
     assert screen.room.url == screen.url
