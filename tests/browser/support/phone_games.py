@@ -7,7 +7,6 @@ from typing import Any, Literal
 from failover.rooms import Game, InvalidMove, action, lobby_move, move
 from tests.__main__ import ROOT
 
-
 _cards = runpy.run_path(str(ROOT / "docs/examples/cards/eights.py"), run_name=__name__)
 
 
