@@ -1,12 +1,15 @@
 // Runs many copies of the real JavaScript client under Node.js, controlled as a `Child`. See guests.py.
 
 const { readFileSync } = require("node:fs");
+const http = require("node:http");
+const { json } = require("node:stream/consumers");
 const { createInterface } = require("node:readline");
 const { webcrypto } = require("node:crypto");
 
 const { client, url, count } = JSON.parse(process.argv.at(-1));
 const source = readFileSync(client, "utf8").replace("export function", "function");
-const load = new Function("location", "history", "document", "addEventListener", "crypto", `${source}; return connect`);
+const globals = ["location", "history", "document", "addEventListener", "crypto", "fetch"];
+const load = new Function(...globals, `${source}; return connect`);
 const ignore = () => {};
 const now = () => Number(process.hrtime.bigint()) / 1e9; // the same clock as Python's `time.monotonic`
 
@@ -18,10 +21,22 @@ function until(room, condition) {
   });
 }
 
+/** Return a `fetch` with its own connections and, on Linux, its own IP address, as each phone has. */
+function fetchOfPhone(index) {
+  const localAddress = process.platform === "linux" ? `127.0.1.${index + 1}` : undefined;
+  const agent = new http.Agent({ keepAlive: true, localAddress });
+  return (url, { method, body, signal }) =>
+    new Promise((resolve, reject) => {
+      const onResponse = (response) => resolve({ status: response.statusCode, json: () => json(response) });
+      http.request(url, { method, agent, signal }, onResponse).on("error", reject).end(body);
+    });
+}
+
 const { origin, host, pathname } = new URL(url);
-const rooms = Array.from({ length: count }, () => {
+const rooms = Array.from({ length: count }, (_, index) => {
   const location = { origin, host, pathname, hash: "#route=" };
-  const room = load(location, { replaceState: ignore }, { addEventListener: ignore }, ignore, webcrypto)();
+  const [history, document] = [{ replaceState: ignore }, { addEventListener: ignore }];
+  const room = load(location, history, document, ignore, webcrypto, fetchOfPhone(index))();
   room.mayReload = false;
   return room;
 });
