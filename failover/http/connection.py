@@ -8,6 +8,7 @@ from contextlib import aclosing, suppress
 from email.utils import formatdate
 from functools import lru_cache
 from http import HTTPStatus
+from itertools import chain
 
 import trio
 
@@ -44,6 +45,7 @@ LINGER_S = 1.0
 
 Closing at once could make a client that is still sending miss the error response.
 """
+SEND_SIZE = 65_536
 
 _DISCONNECTED = (trio.BrokenResourceError, trio.ClosedResourceError)
 
@@ -128,15 +130,24 @@ class Connection:
             return False
         if response.status in (502, 503) and request.path.endswith(self._site.event_path_suffixes):
             response = _retryable_by_event_source(request, response)
-        data = _serialize(response, is_last=request.is_last, without_body=is_head)
+        is_sliced = self._site.timeout_s is not None and len(response.body) > SEND_SIZE and not is_head
+        data = _serialize(response, is_last=request.is_last, without_body=is_head or is_sliced)
         if response.if_undelivered is None:
-            await self._client.send(data)
+            await self._send_slices(data, response.body if is_sliced else b"")
         elif not await self._try_to_deliver(data):
             await response.if_undelivered()
             return False
         if response.afterwards is not None:
             response.afterwards()
         return not request.is_last
+
+    async def _send_slices(self, head: bytes, body: bytes) -> None:
+        """Send a response. With `Site.timeout_s`, a client that stops reading is treated like an idle one."""
+        for data in chain([head], (body[at : at + SEND_SIZE] for at in range(0, len(body), SEND_SIZE))):
+            if self._site.timeout_s is not None:
+                self._set_timeout(self._site.timeout_s)
+                self.idle_since = trio.current_time()
+            await self._client.send(data)
 
     async def _try_to_deliver(self, data: bytes) -> bool:
         """Send a response. Return False if the client disconnected or the send timed out.

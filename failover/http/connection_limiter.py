@@ -66,5 +66,6 @@ class ConnectionLimiter:
         request.is_last = True
         if request.path in self._site.probe_paths:
             return await self._site.respond(request)
-        message = f"the limit of {self._address_max} concurrent connections has been reached"
+        limit = self._count_max if len(self._regular) >= self._count_max else self._address_max
+        message = f"the limit of {limit} concurrent connections has been reached"
         raise HttpError(503, message, RETRY_AFTER)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
 from failover import UsageError
-from failover.rooms.game import Action, Player, has_actions
+from failover.rooms.game import Action, ActionsFailed, Player, has_actions
 from failover.rooms.schema import Method, Schema
 from failover.rooms.state import RoomState
 
@@ -15,10 +15,6 @@ _KINDS: dict[object, str] = {int: "integer", float: "number", str: "text", bool:
 _RANDOM_NUMBERS = range(11)
 _RANDOM_WORDS = ("apple", "banana", "cloud", "dragon", "engine", "forest", "guitar", "harbor", "island", "jungle")
 _T = TypeVar("_T")
-
-
-class NotAnAction(UsageError):
-    """`Game.actions` returned something other than the results of `action`."""
 
 
 class _Chooser(Protocol):
@@ -54,7 +50,11 @@ def match_offers(schema: Schema, room: RoomState, player: Player) -> list[Offer]
         return []
     if not has_actions(type(schema.game)):
         return _all_offers(schema, lambda move: not move.is_lobby_move)
-    return [_checked(schema, each) for each in schema.game.actions(schema.load(room), player) or ()]
+    try:
+        returned = list(schema.game.actions(schema.load(room), player) or ())
+    except Exception as error:
+        raise ActionsFailed(f"{schema.qualified('actions')} raised {type(error).__name__}: {error}") from error
+    return [_checked(schema, each) for each in returned]
 
 
 def lobby_offers(schema: Schema, room: RoomState) -> list[Offer]:
@@ -84,7 +84,7 @@ def _all_offers(schema: Schema, is_wanted: Callable[[Method], bool]) -> list[Off
 def _checked(schema: Schema, action: object) -> Offer:
     where = schema.qualified("actions")
     if not isinstance(action, Action):
-        raise NotAnAction(
+        raise ActionsFailed(
             f"{where} must return a list of action(...) values, but one is a {type(action).__name__}"
         )
     move = schema.find("move", action.method)

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import inspect
+import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from os import PathLike
 from random import Random
@@ -19,6 +19,8 @@ if TYPE_CHECKING:  # type variables have defaults only from Python 3.13
     Live = typing_extensions.TypeVar("Live", default=Any)
 else:
     Lobby, Live = TypeVar("Lobby", covariant=True), TypeVar("Live")
+
+log = logging.getLogger("failover")
 
 State = TypeVar("State")
 State_co = TypeVar("State_co", covariant=True)
@@ -42,6 +44,10 @@ class InvalidMove(FailoverError):
 
     Raise it in a move, with a sentence for the player: `raise InvalidMove("It is not your turn.")`.
     """
+
+
+class ActionsFailed(UsageError):
+    """`Game.actions` raised an exception, or did not return actions. It may be an older game's own helper."""
 
 
 @dataclass(frozen=True)
@@ -440,15 +446,21 @@ class Game(Generic[State]):
         """
         while has_actions(type(self)):
             await host.sleep(BOT_DELAY_S)
-            for player in host.players:
-                if player.is_bot and not player.has_left:
-                    with suppress(InvalidMove):
-                        await host.send_random(player.seat)
+            for bot in [each for each in host.players if each.is_bot and not each.has_left]:
+                try:
+                    await host.send_random(bot.seat)
+                except InvalidMove:
+                    pass  # another player has moved first
+                except ActionsFailed as error:
+                    if has_guests(self):
+                        raise
+                    log.warning("the bots make no moves, because %s", error)
+                    return
 
 
 def has_actions(game: type[Game[Any]]) -> bool:
     """Return whether a game defines `Game.actions`, rather than a move or a helper that has the same name."""
-    if game.actions is Game.actions or hasattr(game.actions, ROLE):
+    if game.actions is Game.actions or hasattr(game.actions, ROLE) or not inspect.isfunction(game.actions):
         return False
     try:
         inspect.signature(game().actions).bind(None, None)

@@ -120,9 +120,11 @@ class GuestReferee(Referee):
 
         A name is no secret, so the claim must also come from the same IP address while the seat is in use.
         """
-        if not player.is_guest or player.is_connected:
+        guest = self._room.guests.get(player.id)
+        if guest is None or (player.is_connected and claim.address != guest.address):
             raise InvalidMove("Another player has that name.")
-        guest = self._room.guests[player.id]
+        if player.is_connected:
+            raise InvalidMove("That player is still connected. If it is you, wait a few seconds and try again.")
         if claim.address != guest.address and (wait_s := guest.called_at + RECLAIM_S - claim.called_at) > 0:
             raise InvalidMove(
                 f"That name belongs to a player on another phone. Use that phone, choose another name, or try "

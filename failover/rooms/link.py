@@ -92,6 +92,7 @@ class Link:
         self.reach: Literal["internet", "lan", "nowhere"] = "nowhere"
         self.gateway: str | None = None
         """The "IP:PORT" at which this member serves guests, "" if it cannot, or None until that is known."""
+        self._guest_code = ""
         self.is_url_shown = False
         """Whether the program has asked for `url`, so that the library need not print it."""
         self.is_closed = False
@@ -136,7 +137,7 @@ class Link:
     @property
     def url(self) -> str:
         """See `Room.url`."""
-        gateway, code = self.gateway, self.latest and self.latest[0].guest_code
+        gateway, code = self.gateway, self._guest_code
         return f"http://{gateway}/{code}" if gateway and code and not self.is_closed else ""
 
     def room_time(self) -> float:
@@ -418,6 +419,7 @@ class Link:
 
     def _publish(self, room: RoomState) -> None:
         previous = self.latest
+        self._guest_code = room.guest_code or self._guest_code  # after a kick, the next one takes a moment
         if previous is None or _rules_of(previous[0]) != _rules_of(room):
             try:
                 check_readable(self._schema, room)

@@ -211,8 +211,9 @@ class Room(Generic[View, Lobby, Live]):
     def url(self) -> str:
         """The address at which guests on this network can join, such as http://192.168.1.5:8350/kqfmdxz.
 
-        It needs `Game.guests`, and is empty while the room is connecting. Each computer has its own address, and a
-        kick changes it. Until your program uses `url` or `qr_code`, the library prints both on the terminal.
+        It needs `Game.guests`, and is empty while the room is connecting. Each computer has its own address, which
+        changes shortly after a kick. Until your program uses `url` or `qr_code`, the library prints both on the
+        terminal.
         """
         if not has_guests(self._schema.game):
             raise UsageError(f"a room has a url only if its game sets {self._schema.qualified('guests')} = True")

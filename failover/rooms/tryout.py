@@ -147,8 +147,7 @@ def _kept_local(options: dict[str, Any]) -> dict[str, Any]:
 
     A game with guests still serves them on every interface, so that the author can try it on a phone.
     """
-    if options.get("port"):  # only one of the players could open it
-        options = {**options, "port": 0}
+    options = options | {name: 0 for name in ("port", "guest_port") if options.get(name)}  # they cannot be shared
     if any(options.get(each) for each in ("bind", "relay", "addresses", "transport", "surroundings")):
         return options
     settings = replace(options.get("settings") or default_settings(), lan_discovery=False, port_mapping=False)

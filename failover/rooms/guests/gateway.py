@@ -36,9 +36,19 @@ REQUESTS_MAX = 32
 """How many of the guests' commands can be in flight. The member's own player needs some of its 64."""
 NAME_MAX = 64
 """The size limit for a name, in bytes of UTF-8. Members have the same limit."""
-LIMITS = {"request": (100, 300), "poll": (60, 60), "call": (30, 30), "guess": (1, 10), "all guesses": (10, 100)}
-"""Each rate per second and burst. "request" and "guess" count by IP address, "poll" and "call" by guest."""
-THROTTLE_S = 0.1
+LIMITS = {
+    "request": (100, 300),
+    "bytes": (64_000, 200_000),
+    "guess": (1, 10),
+    "all guesses": (10, 100),
+    "poll": (60, 60),
+    "call": (30, 30),
+}
+"""Each rate per second and burst. The first three count by IP address, and the last two by guest."""
+FREE_BYTES = 1024
+"""The part of each body that does not count as "bytes", so that many guests can share an IP address."""
+THROTTLE_S, REFUSAL_S = 0.05, 0.5
+"""A request over a limit gets a second chance after the first time. Its refusal is delayed, to slow a flood."""
 BUCKETS_MAX = 4096
 _ANY_ORIGIN = ("access-control-allow-origin", "*")  # safe, because no request is authorized by a cookie
 _T = TypeVar("_T")
@@ -90,6 +100,8 @@ class Gateway:
             raise HttpError(405, "The API must be called with POST.", ("allow", "POST"))
         if name in handlers:
             await self._throttle("request", request.client.address)
+        if len(request.body) > FREE_BYTES:
+            await self._throttle("bytes", request.client.address, len(request.body) - FREE_BYTES)
         if type(body := request.json()) is not dict:
             raise HttpError(400, "The request body must be a JSON object.")
         if body.get("room", self._member.state.room.public_id) != self._member.state.room.public_id:
@@ -151,21 +163,21 @@ class Gateway:
             return f'{dumps(news)[:-1]},"state":{self._reporter.state(view.room, guest)}}}'
 
     async def _call(self, body: dict[str, Any], address: str) -> str:
-        await self._authenticate(body, address, "call")
+        guest_id = (await self._authenticate(body, address, "call")).id
         number, call_id = _optional_count(body, "number"), _field(body, "id", str, "")
         if not number or not re.fullmatch(r"[ -~]{0,32}", call_id):
             raise HttpError(
                 400, "A call needs a `number` of 1 or more, and an `id` of at most 32 ASCII characters."
             )
-        command = ["guest", _token_hash(body), address, self._unix_time(), number, call_id, self._command(body)]
-        match (await self._request(command))[1]:
+        guest = self._member.state.room.guests.get(guest_id)
+        if guest is not None and guest.token_hash == _token_hash(body) and number <= guest.number:
+            last_call: object = [guest.number, guest.call_id, guest.reply]  # the host would answer the same
+        else:
+            call = [number, call_id, self._command(body)]
+            last_call = (await self._request(["guest", _token_hash(body), address, self._unix_time(), *call]))[1]
+        match last_call:
             case [last, last_id, bytes(reply)] if (last, last_id) == (number, call_id):
-                name, error, value = decode_untrusted(reply)
-                move = self._schema.methods["move"].get(name)
-                with suppress(Mismatch):  # the move was applied, but the host's rules return another type
-                    value = to_json(move.result.load(value)) if move and error is None else None
-                    return dumps({"revision": self._member.state.room.revision, "rejected": error, "value": value})
-                return dumps({"revision": self._member.state.room.revision, "rejected": None, "value": None})
+                return dumps({"revision": self._member.state.room.revision} | self._outcome(reply))
             case [last, *_]:
                 raise HttpError(409, f"Another call has used the number {last}.", details={"number": last})
         raise _unknown_guest()
@@ -180,6 +192,14 @@ class Gateway:
             "is_paused": bool(paused),
             "missing": paused.missing if paused else (),
         }
+
+    def _outcome(self, reply: bytes) -> dict[str, Any]:
+        name, error, plain = decode_untrusted(reply)
+        move, value = self._schema.methods["move"].get(name), None
+        if move is not None and error is None:
+            with suppress(Mismatch):  # the move was applied, but the host's rules return another type
+                value = to_json(move.result.load(plain))
+        return {"rejected": error and report.public_reason(error), "value": value}
 
     def _command(self, body: dict[str, Any]) -> list[object]:
         match _field(body, "type", str):
@@ -210,6 +230,7 @@ class Gateway:
             if type(preset) is not dict or not {*preset, *given} <= move.arguments.keys():
                 raise Mismatch(f"takes the arguments ({', '.join(move.arguments)})", name)
             arguments = {key: move.arguments[key].load(plain) for key, plain in preset.items()}
+            to_json(arguments)  # a preset must not carry what JSON cannot
             for key, data in given.items():
                 try:
                     arguments[key] = from_json_untrusted(move.arguments[key].root, data)
@@ -249,11 +270,12 @@ class Gateway:
             raise HttpError(403, WRONG_CODE)
         return code
 
-    async def _throttle(self, limit: str, key: object) -> None:
-        if not self._bucket(limit, key).take(trio.current_time()):
-            await trio.sleep(THROTTLE_S)
-            if not self._bucket(limit, key).take(trio.current_time()):
-                raise HttpError(429, "Too many requests. Wait a moment, and try again.", RETRY_AFTER)
+    async def _throttle(self, limit: str, key: object, amount: int = 1) -> None:
+        for delay_s in (THROTTLE_S, REFUSAL_S):
+            if self._bucket(limit, key).take(trio.current_time(), amount):
+                return
+            await trio.sleep(delay_s)
+        raise HttpError(429, "Too many requests. Wait a moment, and try again.", RETRY_AFTER)
 
     def _bucket(self, limit: str, key: object) -> TokenBucket:
         if (bucket := self._buckets.pop((limit, key), None)) is None:

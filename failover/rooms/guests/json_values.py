@@ -35,7 +35,10 @@ def to_json(value: Any, depth: int = 0) -> Any:
     if value is None or isinstance(value, str | bool):
         return value
     if isinstance(value, int):
-        return value if abs(value) <= SAFE_INTEGER else str(value)
+        try:
+            return value if abs(value) <= SAFE_INTEGER else str(value)
+        except ValueError:  # Python converts at most 4,300 digits, because the conversion takes quadratic time
+            raise Mismatch("has too many digits", "an integer") from None
     if isinstance(value, float):
         return value if math.isfinite(value) else json.dumps(value)
     if isinstance(value, bytes):

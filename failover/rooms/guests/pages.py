@@ -31,10 +31,12 @@ _BYTE_ORDER_MARKS = (b"\xff\xfe", b"\xfe\xff")
 
 
 class Pages:
-    """The static files of one game. They are read for each request, so an edit shows after a reload."""
+    """The static files of one game. An edit shows after a reload."""
 
     def __init__(self, game: type[Game[Any]]) -> None:
         self._folder = _page_folder(game).resolve()
+        self._cache: dict[Path, tuple[object, Response]] = {}
+        """Lets all downloads of a file share one copy."""
         self._readers = trio.CapacityLimiter(READERS_MAX)
         if game.guest_page is not None and not (self._folder / "index.html").is_file():
             raise UsageError(f"{game.__name__}.guest_page must be a folder with an index.html, got {self._folder}")
@@ -57,15 +59,22 @@ class Pages:
         file = (folder / name).resolve()
         if not file.is_relative_to(folder) or not file.is_file():
             raise FileNotFoundError(name)
-        if file.stat().st_size > FILE_SIZE_MAX:
+        status = file.stat()
+        if status.st_size > FILE_SIZE_MAX:
             raise HttpError(403, f"A file of the page can have at most {FILE_SIZE_MAX:,} bytes.")
-        if text_type := _TEXT_TYPES.get(file.suffix.lower()):
-            kind, body = f"{text_type}; charset=utf-8", file.read_bytes()
-            if body.startswith(_BYTE_ORDER_MARKS):  # browsers read a module as UTF-8, whatever its mark says
-                body = body.decode("utf-16", "replace").encode()
-        else:
-            kind, body = mimetypes.guess_type(file.name)[0] or "application/octet-stream", file.read_bytes()
-        return Response(200, body, kind, _HEADERS, may_be_stored=True)
+        version = status.st_mtime_ns, status.st_size
+        if file not in self._cache or self._cache[file][0] != version:
+            self._cache[file] = version, _response_for(file)
+        return self._cache[file][1]
+
+
+def _response_for(file: Path) -> Response:
+    body, kind = file.read_bytes(), mimetypes.guess_type(file.name)[0] or "application/octet-stream"
+    if text_type := _TEXT_TYPES.get(file.suffix.lower()):
+        kind = f"{text_type}; charset=utf-8"
+        if body.startswith(_BYTE_ORDER_MARKS):  # browsers read a module as UTF-8, whatever its mark says
+            body = body.decode("utf-16", "replace").encode()
+    return Response(200, body, kind, _HEADERS, may_be_stored=True)
 
 
 def _page_folder(game: type[Game[Any]]) -> Path:

@@ -66,40 +66,44 @@ class Reporter:
             "players": to_json(room.players),
             "lineup": to_json(room.next_players(game)),
             "spectators": to_json([each for each in room.spectators if each.is_connected and each not in screens]),
-            "lobby": to_json(Frame(self._schema, room, None).lobby),
-            "result": to_json(RESULT.load(room.result)),
+            "lobby": self._guarded("the lobby", lambda: to_json(Frame(self._schema, room, None).lobby)),
+            "result": self._guarded("the result", lambda: to_json(RESULT.load(room.result))),
         }
 
     def _private_part(self, room: RoomState, guest: Player) -> dict[str, Any]:
-        part = {
+        problems: list[str] = []
+        view, actions = self._schema.qualified("view"), self._schema.qualified("actions")
+        return {
             "player": to_json(room.as_current(guest, self._game)),
             "seat": None if guest.is_spectator else guest.seat,
             "number": room.guests[guest.id].number,
-            "notice": room.refusals.get(guest.id) or room.start_refusal,
+            "view": self._guarded(view, lambda: to_json(Frame(self._schema, room, guest).view), problems),
+            "actions": self._guarded(actions, lambda: self._actions(room, guest), problems) or [],
+            "notice": public_reason(next(iter(problems), room.refusals.get(guest.id) or room.start_refusal)),
         }
-        sources: dict[str, Callable[[], object]] = {
-            "view": lambda: to_json(Frame(self._schema, room, guest).view),
-            "actions": lambda: self._actions(room, guest),
-        }
-        for name, source in sources.items():
-            try:
-                part[name] = source()
-            except Exception:  # the exception's text could contain hidden data, so the guest does not get it
-                method = self._schema.qualified(name)
-                part |= {
-                    name: None if name == "view" else [],
-                    "notice": f"Bug in {method}. See the computer's log.",
-                }
-                if name not in self._failed:
-                    self._failed.add(name)
-                    log.exception("cannot send the result of %s to a guest", method)
-        return part
+
+    def _guarded(self, name: str, source: Callable[[], object], problems: list[str] | None = None) -> object:
+        """Return the result of `source`. If it fails, log that once, and let the rest of the report go out."""
+        try:
+            return source()
+        except Exception as error:
+            if problems is not None:
+                problems.append(f"Bug in {name}: {type(error).__name__}")
+            if name not in self._failed:
+                self._failed.add(name)
+                log.exception("cannot send %s to a guest", name)
+            return None
 
     def _actions(self, room: RoomState, guest: Player) -> list[dict[str, Any]]:
         offers = match_offers(self._schema, room, guest)
         offered = {each.move for each in offers}
         offers += [each for each in lobby_offers(self._schema, room) if each.move not in offered]
         return list(map(_describe, offers))
+
+
+def public_reason(reason: str) -> str:
+    """Return a rejection's message without the text of an unexpected exception, which could hold hidden data."""
+    return re.sub(r"^(Bug in \S+): .*", r"\1. See the log on the computers.", reason, flags=re.DOTALL)
 
 
 def addresses(room: RoomState) -> list[str]:

@@ -55,8 +55,12 @@ class GatewayServer:
 
     async def run(self, member: Member[RoomView], link: Link) -> None:
         """Serve guests from when the member has caught up until it stops."""
-        while not (link.is_caught_up and member.state.is_current):
-            await trio.sleep(RETRY_S) if link.is_caught_up else await link.changed.wait()
+        await link.wait_until(lambda: link.is_caught_up)
+        with trio.move_on_after(ADDRESS_POLL_S):
+            await _wait_until_current(member)
+        if not member.state.is_current:
+            log.warning("phones cannot join until every player has opened this room with the newer library")
+            await _wait_until_current(member)
         listeners = await self._listen(member, link)
         gateway = Gateway(self._schema, self._pages, member, link, self._surroundings.unix_time)
         site = Site(gateway.respond, timeout_s=TIMEOUT_S)
@@ -116,6 +120,11 @@ class GatewayServer:
                         f"{_terminal_qr_code(link.url)}Phones on this network can join at {link.url}\n"
                     )
                     sys.stderr.flush()
+
+
+async def _wait_until_current(member: Member[RoomView]) -> None:
+    while not member.state.is_current:  # noqa: ASYNC110  # a change of the cluster's version notifies nothing
+        await trio.sleep(RETRY_S)
 
 
 def _terminal_qr_code(url: str) -> str:

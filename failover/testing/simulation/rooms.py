@@ -12,8 +12,8 @@ from typing import Any
 import trio
 
 from failover.member import Member
-from failover.rooms.actions import NotAnAction, match_offers, random_call
-from failover.rooms.game import Game, has_actions
+from failover.rooms.actions import match_offers, random_call
+from failover.rooms.game import ActionsFailed, Game, has_actions, has_guests
 from failover.rooms.host import serve
 from failover.rooms.link import Link
 from failover.rooms.machine import RoomMachine
@@ -41,6 +41,7 @@ class SimulatedRoom:
         if play is None and has_actions(game):
             self._play = self._play_at_random
         self._bugs: list[tuple[str, Exception]] = []
+        self._has_acted = False
         self.matches = 0
         """How many matches have started in the current run, as far as the players have seen."""
         self.members = min(max(members, game.min_players), game.max_players + game.max_spectators)
@@ -82,11 +83,15 @@ class SimulatedRoom:
     def _play_at_random(self, room: Room[Any], rng: random.Random) -> None:
         try:
             offers = match_offers(self._schema, room._frame.room, room.player)
-        except NotAnAction as error:  # the game may be older than `Game.actions`, and use that name for a helper
-            warnings.warn(f"the simulated players make no moves: {error}", stacklevel=1)
+        except ActionsFailed as error:
+            if self._has_acted or has_guests(self._schema.game):
+                raise
+            # The game may be older than `Game.actions`, and use that name for a helper.
+            warnings.warn(f"the simulated players make no moves, because {error}", stacklevel=1)
             self._play = None
             return
         if offers:
+            self._has_acted = True
             method, arguments = random_call(offers, rng)
             room.send(method, **arguments)
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 import pytest
+import trio
 
 from failover import UsageError
 from failover.rooms import Game, InvalidMove, action, move
@@ -101,11 +102,26 @@ def test_simulate_needs_no_play_function():
     assert simulate(Nim, seeds=[1], seconds=20).matches > 1
 
 
+class Older(Nim):
+    """A game from before `Game.actions`, which has a helper with that name."""
+
+    def actions(self, state, seat):
+        return ["take", "wait"][seat]
+
+
 @pytest.mark.slow
 def test_a_game_whose_own_helper_is_named_actions_can_still_be_simulated():
-    class Older(Nim):
-        def actions(self, state, player):
-            return ["take"]
-
-    with pytest.warns(UserWarning, match="the simulated players make no moves"):
+    with pytest.warns(UserWarning, match="make no moves, because Older.actions raised TypeError"):
         assert simulate(Older, seeds=[1], seconds=10).matches == 1
+
+
+@pytest.mark.slow
+@pytest.mark.virtual_time
+async def test_such_a_helper_causes_one_warning_in_a_match_with_a_bot(party, caplog):
+    ada = await party.open(Older, "Ada")
+    ada.room.add_bot()
+    await ada.room.start()
+    await trio.sleep(10)
+    assert [(each.levelname, each.message[:22]) for each in caplog.records] == [
+        ("WARNING", "the bots make no moves")
+    ]

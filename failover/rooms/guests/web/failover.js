@@ -10,6 +10,7 @@ const BODY_TIMEOUT_MS = 8000;
 const PROBE_TIMEOUT_MS = 700;
 const RETRY_MS = 200;
 const NOTICE_AFTER_MS = 1000;
+const HELLO_MS = 2000;
 const QUIET_MS = 1000;
 const BODY_SIZE_MAX = 65536;
 const KEEPALIVE_MAX = 4096;
@@ -153,11 +154,17 @@ class Room {
   async #run() {
     const fragment = new URLSearchParams(location.hash.slice(1));
     if (fragment.has("token") || fragment.has("route")) history.replaceState(null, "", location.pathname);
-    await this.#restore(fragment);
+    const stored = await this.#findRoom();
     this.#sendCalls();
-    if (this.#token) await this.#follow();
+    // Anyone can make a link with a token in it, so that one is stored only if it works or if there is no other.
+    if (fragment.has("token") && !stored) this.#saveSeat(fragment.get("token"));
+    for (const token of new Set([stored, fragment.get("token")])) {
+      if (!token || this.phase !== "connecting") continue;
+      this.#resume(token, fragment);
+      await this.#follow();
+    }
     if (this.phase === "connecting") {
-      [this.#token, this.#calls] = [null, []];
+      [this.#token, this.#revision, this.#calls] = [null, null, []];
       await this.#askForName(fragment.get("route"));
       await this.#until(() => this.#token);
       await this.#follow();
@@ -165,27 +172,33 @@ class Room {
     this.#change({ status: this.#calls[0]?.body.type === "leave" || this.status === "left" ? "left" : "removed" });
   }
 
-  /** Find out which room this is, and load the seat that this browser has in it. */
-  async #restore(fragment) {
+  /** Find out which room this is, and return the token that this browser has stored for it, if any. */
+  async #findRoom() {
     const seats = load("localStorage", "failover.seats", []);
-    let seat = null;
-    if (fragment.has("token")) {
-      seat = { room: fragment.get("room"), token: fragment.get("token"), members: [] };
-      this.#event ??= Number(fragment.get("event"));
+    for (;;) {
+      const { room, status } = await post(this.#origin, "ping", {});
+      const seat = room ? seats.find((each) => each.room === room) : seats[0];
+      [this.#room, this.#members] = [room ?? seat?.room, seat?.members ?? []];
+      if (room) return seat?.token;
+      // The page may have come from the cache, and its member may be gone.
+      const other = seat && [0, 503].includes(status) && (await this.#firstToAnswer(false));
+      if (other) {
+        this.#origin = other;
+        return seat.token;
+      }
+      await sleep(RETRY_MS);
     }
-    while (!seat) {
-      const { room } = await post(this.#origin, "ping", {});
-      if (room) seat = seats.find((each) => each.room === room) ?? { room, token: null, members: [] };
-      else if (seats.length) seat = seats[0]; // the page came from the cache, and its member is gone
-      else await sleep(RETRY_MS);
-    }
-    [this.#room, this.#token, this.#members] = [seat.room, seat.token, seat.members];
-    if (fragment.has("token")) this.#saveSeat(this.#token);
+  }
+
+  /** Continue where the previous page in this tab has stopped. */
+  #resume(token, fragment) {
     const tab = load("sessionStorage", "failover.tab", {});
-    if (this.#token && tab.token === this.#token) {
-      this.#calls.unshift(...tab.calls.map((call) => ({ ...call, isUncertain: "number" in call.body })));
-      this.#event ??= tab.event;
-    }
+    const count = (name) => (/^\d{1,15}$/.test(fragment.get(name)) ? Number(fragment.get(name)) : null);
+    const own = tab.token === token ? tab : { calls: [] };
+    this.#token = token;
+    this.#revision = count("revision") ?? own.revision ?? null;
+    this.#event ??= count("event") ?? own.event ?? null;
+    this.#calls = own.calls.map((call) => ({ ...call, isUncertain: "number" in call.body }));
   }
 
   async #askForName(route) {
@@ -206,6 +219,17 @@ class Room {
     }
     const { title = "", former_names: formerNames = [], error: notice = "" } = hello;
     this.#change({ status: "joining", needsCode: hello.status !== 200, title, formerNames, notice });
+    if (hello.status === 200) this.#refreshFormerNames();
+  }
+
+  /** A phone's earlier seat counts as connected for a few more seconds. */
+  async #refreshFormerNames() {
+    for (await sleep(HELLO_MS); this.status === "joining"; await sleep(HELLO_MS)) {
+      if (document.hidden) continue;
+      const { status, former_names: formerNames } = await this.#ask("hello", { code: this.#code });
+      if (status !== 200) return;
+      if (JSON.stringify(formerNames) !== JSON.stringify(this.formerNames)) this.#change({ formerNames });
+    }
   }
 
   async #join(name, code) {
@@ -230,7 +254,8 @@ class Room {
 
   #saveTab() {
     const calls = this.#calls.map(({ name, body }) => ({ name, body }));
-    save("sessionStorage", "failover.tab", { token: this.#token, event: this.#event, calls });
+    const tab = { token: this.#token, revision: this.#revision, event: this.#event, calls };
+    save("sessionStorage", "failover.tab", this.#isMoving === "navigating" ? {} : tab);
   }
 
   // --- members ---
@@ -244,7 +269,7 @@ class Room {
     for (;;) {
       const response = await this.#attempt(path, body, REQUEST_TIMEOUT_MS);
       if (isFinal(response) || (response.status === 429 && path !== "call")) return response;
-      onRetry();
+      if (response.status !== 429) onRetry();
     }
   }
 
@@ -387,7 +412,8 @@ class Room {
     if (isHomeBack) this.#use(location.origin);
     else if (target.status === 200 && this.#isQuiet() && this.#origin !== location.origin) {
       this.#isMoving = "navigating";
-      const seat = new URLSearchParams({ room: this.#room, token: this.#token, event: this.#event });
+      this.#saveTab();
+      const seat = new URLSearchParams({ token: this.#token, revision: this.#revision, event: this.#event });
       location.replace(`${this.#origin}${location.pathname}#${seat}`);
     }
   }

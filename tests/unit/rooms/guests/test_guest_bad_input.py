@@ -7,8 +7,12 @@ from collections import Counter
 
 import pytest
 import trio
+import trio.testing
 
+from failover.http.messages import Response
+from failover.rooms.conversion import encode
 from failover.rooms.guests.gateway import LIMITS
+from failover.rooms.guests.pages import Pages
 from failover.rooms.guests.server import ADDRESS_CONNECTIONS_MAX, TIMEOUT_S
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
@@ -54,6 +58,7 @@ async def test_each_bad_request_is_refused_at_once_with_its_cause(ann):
         (call(move="echo", arguments={"value": json.loads("[" * 200 + "]" * 200)}), 400, "nested"),
         (call(preset="zz"), 400, "`preset`"),
         (call(preset="a1"), 400, "invalid CBOR"),
+        (call(move="echo", arguments={}, preset=encode({"value": 10**5000}).hex()), 400, "too many digits"),
         (call(match=None), 400, "`match`"),
         (call(number=True), 400, "`number`"),
         (call(number=2**64), 400, "`number`"),
@@ -121,6 +126,25 @@ async def test_an_idle_or_slow_connection_is_closed(ann, wifi, sent, answer):
     await stream.send_all(sent)
     with trio.fail_after(TIMEOUT_S + 0.1):
         assert (await stream.receive_some())[:12] == answer
+
+
+async def test_large_bodies_are_limited_before_they_are_parsed(ann, wifi):
+    stranger = wifi.phone(ann.laptop)
+    statuses = [(await stranger.http("/api/poll", b"[" * 60_000))["status"] for _ in range(4)]
+    assert statuses == [400, 400, 400, 429]
+    await check_unaffected(ann)
+
+
+async def test_a_download_that_is_not_read_is_closed(ann, wifi, monkeypatch):
+    async def respond(pages, path):
+        return Response(body=bytes(1_000_000))
+
+    monkeypatch.setattr(Pages, "respond", respond)
+    stream = wifi.connect(ann.laptop.url, "10.0.2.1", trio.testing.lockstep_stream_pair)
+    await stream.send_all(b"GET /big.png HTTP/1.1\r\nHost: 10.0.0.1\r\n\r\n")
+    assert b"content-length: 1000000" in await stream.receive_some()
+    await trio.sleep(TIMEOUT_S + 0.1)
+    assert sum([len(chunk) async for chunk in stream]) < 100_000
 
 
 async def test_one_address_cannot_take_all_connections(ann, wifi):

@@ -179,8 +179,9 @@ async def test_a_phone_is_told_when_its_address_now_serves_another_room(wifi):
 async def test_a_seat_is_reclaimed_by_name_only_while_disconnected_and_at_first_only_from_its_phone(wifi):
     (screen,), (ann, bob) = await match(wifi, 1)
     same_phone, stranger, code = wifi.phone(screen, ann.ip), wifi.phone(screen), screen.url.rpartition("/")[2]
-    for phone, name in ((same_phone, "Ann"), (stranger, " ANN"), (stranger, "TV1")):
+    for phone, name in ((stranger, " ANN"), (stranger, "TV1")):
         assert (await phone.join(name))["error"] == "Another player has that name."
+    assert "still connected" in (await same_phone.join("Ann"))["error"]
     ann.is_locked = bob.is_locked = True
     await trio.sleep(2 * ABSENT_S)
     assert (await stranger.post("hello", code=code))["former_names"] == []

@@ -81,6 +81,7 @@ async def test_the_first_guest_and_the_screens_are_owners_and_a_kick_replaces_th
     await ann.call("start")
     await ann.call("kick", player=players[2]["id"])
     await screen.room.kick("Bob")
+    assert screen.room.url
     await trio.sleep(1)
     assert screen.room.url.rpartition("/")[2] == other.room.url.rpartition("/")[2] not in screen.url
     for kicked in (bob, cat):
@@ -156,9 +157,44 @@ async def test_a_bug_in_view_is_logged_once_and_its_text_stays_off_the_phone(wif
     await ann.call("start")
     await ann.look()
     await ann.move("say", word="one")
-    assert (await ann.look())["notice"] == "Bug in Buggy.view. See the computer's log."
+    assert (await ann.look())["notice"] == "Bug in Buggy.view. See the log on the computers."
     assert b"hand of" not in ann.received
-    assert [each.message for each in caplog.records] == ["cannot send the result of Buggy.view to a guest"]
+    assert [each.message for each in caplog.records] == ["cannot send Buggy.view to a guest"]
+
+
+async def test_the_text_of_an_exception_in_a_move_or_a_hook_stays_off_the_phone(wifi):
+    class Buggy(Parlor):
+        join_in_progress = True
+
+        @move
+        def accuse(self, table, ctx):
+            raise KeyError(table.hands)
+
+        def on_join(self, table, ctx):
+            raise KeyError(table.hands)
+
+    screen = await wifi.screen("TV", game=Buggy)
+    ann, _ = await wifi.guest(screen, "Ann"), await wifi.guest(screen, "Bob")
+    await ann.call("start")
+    assert (await ann.move("accuse"))["rejected"] == "Bug in Buggy.accuse. See the log on the computers."
+    cat = await wifi.guest(screen, "Cat")
+    assert cat.state["notice"].startswith("Bug in Buggy.on_join.")
+    assert b"hand of Bob" not in ann.received + cat.received
+
+
+async def test_a_value_without_a_json_form_does_not_hold_up_the_rest_of_the_state(wifi):
+    class Huge(Parlor):
+        @move
+        def explode(self, table, ctx):
+            ctx.emit(10**5000)
+            ctx.end(10**5000)
+            return 10**5000
+
+    screen = await wifi.screen("TV", game=Huge)
+    ann = await wifi.guest(screen, "Ann")
+    await ann.call("start")
+    assert (await ann.move("explode"))["rejected"] is None
+    assert (await ann.poll())["has_missed_events"] and ann.state["phase"] == "over"
 
 
 async def test_the_address_is_printed_only_for_a_program_that_does_not_ask_for_it(wifi, capsys):

@@ -151,12 +151,12 @@ class Wifi:
             self.party.nursery.start_soon(phone.stay_awake)
         return phone
 
-    def connect(self, url, ip):
+    def connect(self, url, ip, pair=trio.testing.memory_stream_pair):
         """Return a stream to the gateway. Raises ConnectionRefusedError if that has stopped."""
         host, port = url.split("/")[2].split(":")
         if (listener := self.listeners.get((host, int(port)))) is None:
             raise ConnectionRefusedError
-        ours, theirs = trio.testing.memory_stream_pair()
+        ours, theirs = pair()
         theirs.send_stream.peer = ip
         listener.incoming.send_nowait(theirs)
         return ours
