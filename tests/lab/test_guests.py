@@ -26,8 +26,10 @@ const realFetch = fetch, seen = new Set();
 window.fetch = async (...request) => {
   const response = await realFetch(...request);
   response.clone().text().then((text) => {
-    for (const [secret] of text.matchAll(/secret of \\w+/g)) if (seen.size < seen.add(secret).size)
-    console.error(secret);
+    for (const [secret] of text.matchAll(/secret of \\w+/g)) {
+      if (!seen.has(secret)) console.error(secret);
+      seen.add(secret);
+    }
   }, () => {});
   return response;
 };
