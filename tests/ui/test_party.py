@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from tests.browser.support.webdriver import open_browser
+from tests.processes.support.ports import free_ports
 from tests.ui.support.party import address, open_party
 
 pytestmark = pytest.mark.usefixtures("rooms_folder", "blank_windows")
@@ -18,7 +19,8 @@ AWKWARD = "{color (255,0,0,255)}" + "W" * 39
 
 def test_two_phones_and_a_bot_play_a_round_across_a_crash_of_the_screen(screen, require):
     require(shutil.which("chromedriver") is not None, "needs Debian's chromium and chromium-driver")
-    window = open_party(screen, "first")
+    (port,) = free_ports(1)
+    window = open_party(screen, "first", port)
     with open_browser() as ada, open_browser() as eve:
         for phone, name in ((ada, "Ada"), (eve, MARKUP)):
             phone.look_like(360, 640)
@@ -43,7 +45,7 @@ def test_two_phones_and_a_bot_play_a_round_across_a_crash_of_the_screen(screen, 
 
         window.kill()
         ada.until_text("#banner", "Reconnecting")
-        window = open_party(screen, "second")
+        window = open_party(screen, "second", port)
         window.sees_words("Round 1 of 3")
         ada.until("the phone reconnects", lambda: ada.run("return banner.hidden"))
         assert ada.run("return [document.activeElement.id, answer.value]") == ["answer", AWKWARD]

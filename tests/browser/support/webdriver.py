@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import os
+import re
 import subprocess
 import urllib.error
 import urllib.request
@@ -76,7 +77,16 @@ class Browser:
 
     def until(self, what: str, condition: Callable[[], object]) -> None:
         """Wait until `condition` holds. On timeout, report `what` and the text of the page."""
-        wait_for(condition, lambda: f"{what}; the page shows: {self.text('body')}")
+
+        def holds() -> object:
+            try:
+                return condition()
+            except AssertionError as error:
+                if not re.search("unloaded|navigat|detached|execution context", str(error)):
+                    raise
+                return False  # the page was replaced during the check
+
+        wait_for(holds, lambda: f"{what}; the page shows: {self.text('body')}")
 
     def until_text(self, selector: str, part: str) -> None:
         """Wait until the text of the matching element contains `part`."""

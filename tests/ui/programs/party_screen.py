@@ -1,6 +1,6 @@
 """Runs `demo-game party`, and writes the text of each frame to a probe file.
 
-python party_screen.py PROBE_FILE TITLE ARGUMENTS...
+python party_screen.py PROBE_FILE TITLE GUEST_PORT ARGUMENTS...
 """
 
 import json
@@ -11,6 +11,7 @@ import pyglet
 
 from demo_game.cli import main
 from demo_game.window.drawing.painter import Painter
+from failover.rooms.guests import server
 
 probe, title, show = Path(sys.argv[1]), sys.argv[2], Painter.show
 
@@ -25,4 +26,5 @@ def show_and_record(painter, page):
 
 
 Painter.show = show_and_record
-main(["party", *sys.argv[3:]])
+server.PORTS = [int(sys.argv[3])]  # a parallel test could take the default port while this screen restarts
+main(["party", *sys.argv[4:]])

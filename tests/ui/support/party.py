@@ -12,13 +12,14 @@ from tests.ui.support.screen import Screen, Window
 PROGRAM = Path(__file__).parents[1] / "programs" / "party_screen.py"
 
 
-def open_party(screen: Screen, name: str, *arguments: str) -> Window:
+def open_party(screen: Screen, name: str, port: int, *arguments: str) -> Window:
     """Run `demo-game party` with `arguments`. `name` identifies the window in the test."""
     folder = screen.folder / name
     folder.mkdir()
+    title = f"Hexhold · {name}"  # as `Window.id` expects
     with (folder / "errors").open("wb") as errors:
         process = subprocess.Popen(
-            [sys.executable, PROGRAM, folder / "probe", f"Hexhold · {name}", *arguments],  # as `Window.id` expects
+            [sys.executable, PROGRAM, folder / "probe", title, str(port), *arguments],
             env=screen.display.environment(),
             stdin=subprocess.DEVNULL,
             stdout=errors,
