@@ -30,7 +30,7 @@ This package is the low-level API, for your own state machine. Use `open_member`
 The packages form layers: each one imports only the packages listed above it. The modules settings.py and
 messages.py form a layer between state/ and node/. tests/unit/repository/test_packages.py enforces these rules.
 
-To follow a request through the layers, read docs/explanation/architecture.md.
+To follow a request through the layers, read docs/internals/architecture.md.
 """
 
 from __future__ import annotations

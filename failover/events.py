@@ -319,7 +319,7 @@ class StateDiverged(_Event):
 
     This means that the state machine is not deterministic. Members detect the difference by comparing hashes
     (digests) of their states. A member whose digest differs from the host's gets this event, and the host gets one
-    event for each such member. The library takes no other action; see docs/how-to/ask-once.md for your options.
+    event for each such member. The library takes no other action; see docs/low-level/troubleshooting.md.
     """
 
     index: LogIndex

@@ -1,6 +1,6 @@
 """Defines the non-Raft messages between members, and assigns every message type its number.
 
-See failover/net/wire-format.md. `failover decode` prints the names of these classes and their fields in its JSON
+See docs/internals/wire-format.md. `failover decode` prints the names of these classes and their fields in its JSON
 output, so renaming any of them changes that output.
 """
 

@@ -1,7 +1,7 @@
 """Detects when a player is certain to win, and when a player has almost no chance left.
 
 The game uses these two checks to cut long endgames short. Their thresholds were tuned with simulated bot games;
-see demo_game/DESIGN.md.
+see docs/contributing/hexhold-design.md.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ _COMPENSATION: Final[dict[tuple[str, int], int]] = {
 """Extra starting dice that make up for moving later, by map type and number of players.
 
 With a value of 1, the second seat gets one extra die, the third seat gets two, and so on. The values were measured
-with `demo-game sim`; see demo_game/DESIGN.md.
+with `demo-game sim`; see docs/contributing/hexhold-design.md.
 """
 
 

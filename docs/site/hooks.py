@@ -12,12 +12,7 @@ from mkdocs.structure.files import File, Files
 ROOT = Path(__file__).parents[2]
 TOP = {"README.md": "start.md", "CONTRIBUTING.md": "contributing.md", "CHANGELOG.md": "changelog.md"}
 """Maps top-level files to their names on the site, where the name README.md belongs to the index of docs/."""
-BESIDE_THE_CODE = ("demo_game/*.md", "failover/net/**/*.md", "failover/rooms/**/*.d.ts", "tests/guide/*.md")
-OUTSIDE = TOP | {
-    name: name
-    for pattern in ("LICENSE", *BESIDE_THE_CODE)
-    for name in sorted(path.relative_to(ROOT).as_posix() for path in ROOT.glob(pattern))
-}
+OUTSIDE = TOP | {name: name for name in ("LICENSE", "failover/rooms/guests/web/failover.d.ts")}
 """Maps the repository path of every file outside docs/ to its path on the site."""
 LINK = re.compile(r"(?<=\]\()([^)\s:#]+)(?=[)#])")
 
@@ -33,8 +28,9 @@ def site_path(link: str, page: str) -> str:
 def on_config(config: Any) -> Any:
     """Build the navigation from docs/README.md, with one section per heading and each page listed once."""
     index = (ROOT / "docs" / "README.md").read_text(encoding="utf-8")
-    seen = {"README.md", "glossary.md", TOP["README.md"], TOP["CHANGELOG.md"]}
-    config.nav = [{"Start": ["README.md", {"Overview": TOP["README.md"]}, "glossary.md", TOP["CHANGELOG.md"]]}]
+    start = ["README.md", TOP["README.md"], "is-this-for-my-game.md", "glossary.md", TOP["CHANGELOG.md"]]
+    seen = set(start)
+    config.nav = [{"Start": [{"Overview": page} if page == TOP["README.md"] else page for page in start]}]
     for section in index.split("\n## ")[1:]:
         pages = []
         for title, link in re.findall(r"\[([^\]]+)\]\(([^)#]+\.md)\)", section):
@@ -43,14 +39,14 @@ def on_config(config: Any) -> Any:
                 pages.append({title.replace("`", ""): page})
             seen.add(page)
         config.nav.append({section.partition("\n")[0]: pages})
-    for title, folder in (("API reference", "docs/reference/api"), ("How it is tested", "tests/guide")):
+    for title, folder in (("API reference", "docs/reference/api"), ("Test guide", "docs/contributing")):
         pages = sorted(site_path(path.name, f"{folder}/") for path in (ROOT / folder).glob("*.md"))
         config.nav.append({title: [page for page in pages if page not in seen]})
     return config
 
 
 def on_files(files: Files, config: Any) -> Files:
-    """Add the pages and the license that are outside docs/."""
+    """Add the files outside docs/ that the pages link to."""
     for name, uri in OUTSIDE.items():
         files.append(File.generated(config, uri, abs_src_path=str(ROOT / name)))
     return files

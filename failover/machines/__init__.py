@@ -16,8 +16,8 @@ Layout:
 - `coding` has the codecs and the command parser, and `chunks` splits snapshots into chunks.
 - `changes` notifies the handles when the state changes.
 
-These modules use the library through its public API, like any application. See docs/how-to/use-a-ready-machine.md
-for examples.
+These modules use the library through its public API, like any application. See
+docs/low-level/built-in-state-machines.md for examples.
 """
 
 from __future__ import annotations

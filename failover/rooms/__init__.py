@@ -14,7 +14,7 @@
         room.ready()
         ...  # each frame: room.poll(), draw room.view, and room.send(Race.roll) on a click
 
-docs/build-a-game.md is a tutorial. The package is built on the library's public API, in this order:
+docs/rooms/tutorial.md is a tutorial. The package is built on the library's public API, in this order:
 
     game.py         Game, move, timer and the other names that the rules use
     shapes.py       parses type annotations

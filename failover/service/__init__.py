@@ -18,7 +18,7 @@ Layout:
 
 The API itself is in `failover.http.member_api`, and the state machine in `failover.machines.service`.
 
-Requires the `service` extra: `pip install 'failover[service]'`. The API is documented in docs/reference/http.md.
+Requires the `service` extra: `pip install 'failover[service]'`. For the API, see docs/services/http-api.md.
 """
 
 from __future__ import annotations

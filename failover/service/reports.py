@@ -24,7 +24,7 @@ RESTARTING = "restarting"
 FAILED = "failed"
 STOPPED = "stopped"
 STATES = (NO_COMMAND, STANDBY, STARTING, RUNNING, UNHEALTHY, STOPPING, RESTARTING, FAILED, STOPPED)
-"""The states of a machine's command. They are described in docs/how-to/run-a-service.md."""
+"""The states of a machine's command. They are described in docs/services/setup.md."""
 
 
 @dataclass(frozen=True, slots=True)

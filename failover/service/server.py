@@ -32,7 +32,7 @@ async def serve_http(
 ) -> None:
     """Serve a member's HTTP API and status page until cancelled.
 
-    See docs/reference/http.md for the endpoints.
+    See docs/services/http-api.md for the endpoints.
 
     Args:
         member: A member that was opened with a `ServiceMachine`.

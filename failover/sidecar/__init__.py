@@ -14,5 +14,5 @@
   LANGUAGE`.
 
 The sidecar also serves the status page and the HTTP API, from `failover.http.member_api`. The protocol is
-specified in docs/reference/sidecar.md.
+specified in docs/engines/sidecar-protocol.md.
 """

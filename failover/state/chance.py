@@ -5,7 +5,7 @@ member becomes the host.
 
 These numbers are suitable only if the players trust each other. A host that runs modified code can choose the
 timestamp, and so control the numbers. Tamper-proof randomness needs a seed from every player; see
-demo_game/DESIGN.md for an example.
+docs/contributing/hexhold-design.md for an example.
 """
 
 from __future__ import annotations

@@ -71,7 +71,7 @@ class StateMachine(Protocol[View]):
     command in the reply instead of raising an exception.
 
     To change the rules while players still have storage files from an older version, define these optional
-    attributes (see docs/how-to/change-the-rules.md):
+    attributes (see docs/low-level/rolling-upgrades.md):
 
     - `version: int`: the newest version of the rules that this class supports, from 1 to 65,535. Defaults to 1.
     - `oldest_version: int`: the oldest version that this class supports. Defaults to `version`. The constructor
@@ -82,7 +82,7 @@ class StateMachine(Protocol[View]):
     - `waits_for_former_members: bool`: whether an upgrade also waits for the members that `continue_alone` left
       behind, until they update or are removed. Defaults to False, in which case they must update before returning.
 
-    To control who joins, define any of these (see docs/how-to/control-who-joins.md). A refused joiner gets
+    To control who joins, define any of these (see docs/low-level/joining.md). A refused joiner gets
     `NotAdmitted` before it becomes a member or receives any state. Witnesses and returning members are exempt.
 
     - `application_id: str`: identifies the game, such as "org.example.cards". The cluster refuses a program with
@@ -95,7 +95,7 @@ class StateMachine(Protocol[View]):
       decision that depends on the joiner's name or on the versions that it supports. It is called first.
 
     After `continue_alone`, a side that has confirmed no move joins the other side's game by itself (see
-    docs/how-to/go-on-alone.md). Every command counts as a move, unless you define this method:
+    docs/low-level/quorum-loss.md). Every command counts as a move, unless you define this method:
 
     - `is_move(command: bytes, sender: MemberId | None) -> bool`: return False for commands that no player would
       miss, such as clock ticks and presence updates. The result must depend only on the arguments.

@@ -16,7 +16,7 @@
         simulated_*.py       clock, disk, disk writer, network and LAN; also virtual_time.py and trio_runs.py
         observer.py          reports the members' actions to the checkers (member_checkers.py, bounds.py)
 
-See docs/how-to/test-your-failover.md for a guide. `python -m tests.simulation` runs many seeds.
+See docs/low-level/testing.md for a guide. `python -m tests.simulation` runs many seeds.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup", 
     type=click.Path(dir_okay=False, path_type=Path),
     help="Also write the results to this JSON file.",
 )
-@click.option("--markdown", is_flag=True, help="Print a Markdown table for docs/explanation/performance.md.")
+@click.option("--markdown", is_flag=True, help="Print a Markdown table for docs/reference/performance.md.")
 @click.option("--quick", is_flag=True, help="Use small sizes, only to check that the benchmarks run.")
 @click.option(
     "--kills", type=click.IntRange(1, 1000), help="Number of host kills per storage type or kind of departure."

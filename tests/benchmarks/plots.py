@@ -1,4 +1,4 @@
-"""Draws the charts in docs/explanation/performance.md: `python -m tests.benchmarks.plots ROWS.json FOLDER`.
+"""Draws the charts in docs/reference/performance.md: `python -m tests.benchmarks.plots ROWS.json FOLDER`.
 
 The charts use the samples saved by earlier runs, so that drawing does not disturb the measurements. If several
 files contain a row with the same name, the last one wins.

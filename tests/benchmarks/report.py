@@ -88,7 +88,7 @@ def as_table(rows: Sequence[Row]) -> Table:
 
 
 def as_markdown(rows: Sequence[Row]) -> str:
-    """Return a Markdown table for docs/explanation/performance.md, which omits the goals."""
+    """Return a Markdown table for docs/reference/performance.md, which omits the goals."""
     goal, columns = TITLES.index("Goal"), _column_count(rows)
     lines = [TITLES, ("---", "---:", "---", "", "---:", "---:", "---:"), *map(_cells, rows)]
     return "".join(f"| {' | '.join([*line[:goal], *line[goal + 1 : columns]])} |\n" for line in lines)

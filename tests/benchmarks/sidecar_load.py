@@ -45,7 +45,7 @@ def sidecar(bench: Bench) -> list[Row]:
 
 
 def _positions(bench: Bench) -> list[Row]:
-    """Measure players that send positions to a host that broadcasts them, as in docs/how-to/send-positions.md."""
+    """Measure a host that broadcasts the players' positions, as in docs/low-level/unreliable-messages.md."""
     bench.say(f"{PLAYERS} players with sidecars, {PACE_PER_S} positions a second each")
     with sidecars() as start:
         # `steady` avoids a host migration under load.

@@ -1,4 +1,4 @@
-"""Runs the samples of docs/how-to/play-from-a-phone.md as real programs, and plays them in Chromium."""
+"""Runs the samples of docs/rooms/phones.md as real programs, and plays them in Chromium."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ def samples(page):
     return re.findall(r"```(?:python|js)\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
 
 
-FOR_GUESS, FOR_BIDS, SCREEN, SCRIPT = samples("docs/how-to/play-from-a-phone.md")
+FOR_GUESS, FOR_BIDS, SCREEN, SCRIPT = samples("docs/rooms/phones.md")
 (GUESS,) = samples("README.md")
-BIDS, _, PLAY, _ = samples("docs/build-a-game.md")
+BIDS, _, PLAY, _ = samples("docs/rooms/tutorial.md")
 
 
 def with_lines(program, lines):

@@ -75,7 +75,7 @@ def test_curl_stores_a_value_while_offering_http_2(url, require):
 
 def test_the_curl_examples_in_the_reference_work(url, require):
     require(shutil.which("curl") is not None, "needs Debian's curl")
-    page = (Path(__file__).parents[2] / "docs" / "reference" / "http.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[2] / "docs" / "services" / "http-api.md").read_text(encoding="utf-8")
     script = "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL)).replace("http://127.0.0.1:7701", url)
     output = output_of("sh", "-ec", script.replace("curl ", "curl --silent --fail --noproxy '*' "))
     assert "blue" in output and json.loads(output[output.rindex("{") :]) == json.loads(script.rpartition("# ")[2])

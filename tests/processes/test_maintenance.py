@@ -1,4 +1,4 @@
-"""Runs the procedures of docs/how-to/maintain-a-service.md on real processes."""
+"""Runs the procedures of docs/services/maintenance.md on real processes."""
 
 from __future__ import annotations
 

@@ -167,7 +167,7 @@ def test_the_quiz_keeps_its_points_and_its_timer_when_the_host_is_killed(termina
 @pytest.fixture
 def tutorial(tmp_path):
     """The tutorial's files, as a reader has them after the last step."""
-    rules, test, loop, additions = blocks("docs/build-a-game.md")
+    rules, test, loop, additions = blocks("docs/rooms/tutorial.md")
     for name, text in {"bids.py": f"{rules}\n{additions}", "test_bids.py": test, "play.py": loop}.items():
         (tmp_path / name).write_text(text, encoding="utf-8")
     return tmp_path
@@ -201,21 +201,24 @@ def test_the_tutorial_game_is_played_to_the_end_after_its_host_is_killed(tutoria
 def samples(*names):
     """Yield each program of these pages that is followed by its output."""
     for name in names:
-        page = (ROOT / f"docs/how-to/{name}.md").read_text(encoding="utf-8")
+        page = (ROOT / f"docs/rooms/{name}.md").read_text(encoding="utf-8")
         for number, sample in enumerate(
             re.findall(r"```python\n((?:(?!```).)*)```\n\n```\n(.*?)```", page, re.DOTALL)
         ):
             yield pytest.param(*sample, id=f"{name}-{number}")
 
 
-@pytest.mark.parametrize(("program", "output"), list(samples("use-rooms", "lobby-and-events", "real-time-rooms")))
+GUIDES = ("asyncio", "bots", "joining", "lobby-and-events", "real-time", "saved-games", "testing", "updating")
+
+
+@pytest.mark.parametrize(("program", "output"), list(samples(*GUIDES)))
 def test_the_guide_prints_what_it_shows(tutorial, program, output):
-    (tutorial / "sticks.py").write_text(blocks("docs/how-to/lobby-and-events.md")[0], encoding="utf-8")
+    (tutorial / "sticks.py").write_text(blocks("docs/rooms/lobby-and-events.md")[0], encoding="utf-8")
     assert run(tutorial, "-W", "error", "-c", program) == output
 
 
 def test_the_ported_game_behaves_like_the_original(terminals):
-    server, client, ported = map(terminals, blocks("docs/how-to/port-a-game.md"))
+    server, client, ported = map(terminals, blocks("docs/rooms/porting.md"))
     (port,) = map(str, free_ports(1))
     server.start(port)
     wait_for(lambda: _is_listening(server.running[0].pid), "the server to listen")

@@ -1,4 +1,4 @@
-"""Replays the protocol examples in docs/reference/sidecar.md against a real sidecar."""
+"""Replays the protocol examples in docs/engines/sidecar-protocol.md against a real sidecar."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from failover.sidecar import calls, messages, sidecar
 from tests.processes.support.sidecars import game_environment, sidecars
 
 DOCS = Path(__file__).parents[2] / "docs"
-HOW_TO = DOCS / "how-to" / "use-from-any-language.md"
-PAGE = (DOCS / "reference" / "sidecar.md").read_text(encoding="utf-8")
+GUIDE = DOCS / "engines" / "other-languages.md"
+PAGE = (DOCS / "engines" / "sidecar-protocol.md").read_text(encoding="utf-8")
 LINES = [
     (line[0], json.loads(line[2:]))
     for language, block in re.findall(r"^```(\w*)\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
@@ -66,7 +66,7 @@ def test_every_exchange_on_the_page_matches_a_real_sidecar():
 
 def test_the_javascript_counter_example_counts(tmp_path, require):
     require(shutil.which("node") is not None, "needs node")
-    program, *_ = re.findall(r"```js\n(.*?)```", HOW_TO.read_text(encoding="utf-8"), re.DOTALL)
+    program, *_ = re.findall(r"```js\n(.*?)```", GUIDE.read_text(encoding="utf-8"), re.DOTALL)
     (tmp_path / "counter.js").write_text(program, encoding="utf-8")
     shutil.copy(Path(package.__file__).parent / "clients" / "failover_client.js", tmp_path)
     command = ("node", "counter.js", "--create")

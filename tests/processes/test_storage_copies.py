@@ -117,7 +117,7 @@ def test_a_restored_backup_is_detected_even_after_all_members_were_killed(open_c
 
 
 def test_the_only_member_of_a_cluster_resumes_from_a_restored_backup(open_cluster, tmp_path):
-    """No other member can detect the rollback; see docs/how-to/back-up.md."""
+    """No other member can detect the rollback; see docs/low-level/backups.md."""
     cluster = open_cluster(1)
     path = closed(cluster, cluster.members[0])
     backup = path.read_bytes()

@@ -51,7 +51,7 @@ def test_the_app_has_the_unchanged_sidecar_and_the_local_network_description(tmp
         archive.writestr(
             "macos_template.app/Contents/Info.plist", "<plist><dict>\n$additional_plist_content\n</dict></plist>"
         )
-    page = (ROOT / "docs/how-to/ship-a-game.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/engines/shipping.md").read_text(encoding="utf-8")
     (plist,) = re.findall(r"```xml\n(.*?)```", page, re.DOTALL)
     (project / "project.godot").write_text(PROJECT)
     (project / "export_presets.cfg").write_text(PRESET.format(template=template, plist=plist))

@@ -20,11 +20,11 @@ from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase
 from failover.testing import FaultKind, Faults, Violation
 
-HOW_TO = Path(__file__).parents[2] / "docs" / "how-to" / "test-your-failover.md"
+GUIDE = Path(__file__).parents[2] / "docs" / "low-level" / "testing.md"
 
 
 def test_the_example_in_the_docs_runs_unmodified(capsys):
-    example, checked, _ = re.findall(r"```python\n(.*?)```", HOW_TO.read_text(encoding="utf-8"), re.DOTALL)
+    example, checked, _ = re.findall(r"```python\n(.*?)```", GUIDE.read_text(encoding="utf-8"), re.DOTALL)
     exec(example + checked, {})
     printed = capsys.readouterr().out
     assert printed.startswith("3 runs passed, ") and printed.endswith("a coin\n")

@@ -1,4 +1,4 @@
-"""Verifies what docs/how-to/choose-settings.md claims about `Settings.steady()`."""
+"""Verifies what docs/low-level/settings.md claims about `Settings.steady()`."""
 
 from __future__ import annotations
 

@@ -8,5 +8,5 @@ The service and the sidecar both serve it.
 - `log_stream` streams the library's log to HTTP clients.
 - `page/` holds the static files.
 
-Requires the `service` extra. The API is documented in docs/reference/http.md.
+Requires the `service` extra. The API is documented in docs/services/http-api.md.
 """

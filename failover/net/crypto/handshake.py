@@ -35,7 +35,7 @@ full-size datagrams. No reply is larger than its request, so the handshake canno
 attacks.
 
 `peer.initiator` implements the initiator's retries and backoff, and `peer.responder` implements the responder's
-checks. The byte layouts are in failover/net/wire-format.md.
+checks. The byte layouts are in docs/internals/wire-format.md.
 """
 
 from __future__ import annotations

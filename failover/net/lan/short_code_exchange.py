@@ -25,7 +25,7 @@ The end of the query's nonce selects one application (see `list_nonce`). A serve
 application id replies with MATCHED instead of LISTED. The client can then tell it from an older server, which
 replies to every query.
 
-Neither side does any I/O: both send through a `transmit` callback. docs/explanation/short-codes.md explains the
+Neither side does any I/O: both send through a `transmit` callback. docs/internals/short-codes.md explains the
 design.
 """
 

@@ -1,7 +1,7 @@
 """Serves guests: players who have a seat in the room, but use a browser instead of running a member.
 
 Every member of a game with `Game.guests` runs a gateway. A gateway holds nothing that a guest depends on, so a
-guest can switch to another one at any time. docs/reference/guest-protocol.md specifies the protocol.
+guest can switch to another one at any time. docs/rooms/guest-protocol.md specifies the protocol.
 
     json_values.py  the JSON form of a game's values
     report.py       what one guest may see of a room

@@ -1,4 +1,4 @@
-"""Converts a game's values to the JSON form in docs/reference/guest-protocol.md, and back.
+"""Converts a game's values to the JSON form in docs/rooms/guest-protocol.md, and back.
 
 A view has no annotation, so writing looks only at the value. Reading follows the annotation of a move's parameter.
 """

@@ -1,5 +1,5 @@
 // The `failover sidecar` client for Unity or any C# 7 project. Copy this file into your game; it has no
-// dependencies. See docs/reference/sidecar.md for all messages and their guarantees.
+// dependencies. See docs/engines/sidecar-protocol.md for all messages and their guarantees.
 using System;
 using System.Collections;
 using System.Collections.Concurrent;

@@ -1,6 +1,6 @@
 // The `failover sidecar` client for browsers and Node.js 18. Copy this file into your game; it has no
 // dependencies. Load it with <script src="failover_client.js"></script> or require("./failover_client.js").
-// See docs/reference/sidecar.md for all messages and their guarantees.
+// See docs/engines/sidecar-protocol.md for all messages and their guarantees.
 "use strict";
 
 // A failed operation. It had no effect, unless `error` is "OutcomeUnknown", in which case it may have.

@@ -1,6 +1,6 @@
 """The `failover sidecar` client for asyncio. Copy this file into your game; it only needs Python 3.9+.
 
-See docs/reference/sidecar.md for all messages and their guarantees.
+See docs/engines/sidecar-protocol.md for all messages and their guarantees.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class SidecarError(Exception):
     """
 
     def __init__(self, error: str, words: str) -> None:
-        """Create the exception from an error name (see docs/reference/sidecar.md) and a readable message."""
+        """Create the exception from an error name (see docs/engines/sidecar-protocol.md) and a message."""
         super().__init__(words)
         self.error = error
 

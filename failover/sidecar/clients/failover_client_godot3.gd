@@ -1,5 +1,5 @@
 # The `failover sidecar` client for Godot 3. Copy this file into your project; it has no dependencies.
-# See docs/reference/sidecar.md for all messages and their guarantees.
+# See docs/engines/sidecar-protocol.md for all messages and their guarantees.
 #
 # Derive a node from this script (extends "res://failover_client_godot3.gd"). Override the functions in the first
 # section and call those in the second. Functions that wait are coroutines:

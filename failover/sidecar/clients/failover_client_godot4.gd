@@ -1,5 +1,5 @@
 # The `failover sidecar` client for Godot 4. Copy this file into your project; it has no dependencies.
-# See docs/reference/sidecar.md for all messages and their guarantees.
+# See docs/engines/sidecar-protocol.md for all messages and their guarantees.
 #
 # Derive a node from this script (extends "res://failover_client_godot4.gd"). Override the functions in the first
 # section and call those in the second, for example: var answer = await request({"step": 1})

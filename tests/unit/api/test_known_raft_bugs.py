@@ -1,4 +1,4 @@
-"""Checks through the public API for bugs seen in other projects (tests/guide/bugs-of-others.md)."""
+"""Checks through the public API for bugs seen in other projects (docs/contributing/known-raft-bugs.md)."""
 
 from __future__ import annotations
 

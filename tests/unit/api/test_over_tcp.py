@@ -1,4 +1,4 @@
-"""Tests the TCP transport in docs/how-to/bring-your-own-transport.md with real members and real connections."""
+"""Tests the TCP transport in docs/low-level/custom-transport.md with real members and real connections."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ import failover
 from tests.support.waiting import DEADLINE_S
 from tests.unit.support.world import Ledger, until
 
-PAGE = Path(__file__).parents[3] / "docs" / "how-to" / "bring-your-own-transport.md"
+PAGE = Path(__file__).parents[3] / "docs" / "low-level" / "custom-transport.md"
 COMMAND = b"the treasure lies under the old oak"
 
 

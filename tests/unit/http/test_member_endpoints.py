@@ -74,7 +74,7 @@ async def test_openapi_lists_every_route_and_the_pages_load_no_external_resource
 
 
 def test_the_http_reference_lists_every_route():
-    page = (Path(__file__).parents[3] / "docs" / "reference" / "http.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[3] / "docs" / "services" / "http-api.md").read_text(encoding="utf-8")
     for route in ROUTES:
         if route.path.startswith("/taken/"):
             assert f"`/{route.path.rpartition('/')[2]}`" in page or f"`POST {route.path}`" in page

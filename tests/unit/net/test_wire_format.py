@@ -1,4 +1,4 @@
-"""Decodes golden datagrams using only the tables in failover/net/wire-format.md, without the library.
+"""Decodes golden datagrams using only the tables in docs/internals/wire-format.md, without the library.
 
 make_golden.py writes `data/golden.json`. A failure here means that old and new members cannot communicate.
 """

@@ -1,4 +1,4 @@
-"""Decodes the short code exchange using only failover/net/wire-format.md and `spake2`.
+"""Decodes the short code exchange using only docs/internals/wire-format.md and `spake2`.
 
 To regenerate `data/golden_codes.json`, run `python -m tests.unit.net.test_wire_format_codes` and review the diff.
 """

@@ -266,7 +266,7 @@ def with_hints(table: Cluster, given: dict[MemberId, int]) -> Cluster:
     return table
 
 
-# --- bugs in other implementations (tests/guide/bugs-of-others.md, 51 to 53) ---
+# --- bugs in other implementations (docs/contributing/known-raft-bugs.md, 51 to 53) ---
 
 
 @pytest.mark.parametrize("rank", [0, 1, None])

@@ -1,5 +1,5 @@
 """Deterministic multi-member scenarios for bugs in other Raft implementations. See
-tests/guide/bugs-of-others.md.
+docs/contributing/known-raft-bugs.md.
 """
 
 from __future__ import annotations

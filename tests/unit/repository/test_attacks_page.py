@@ -1,11 +1,11 @@
-"""tests/guide/attacks.md lists every attack and every attack test, and names only tests that exist."""
+"""docs/contributing/security-tests.md lists every attack and attack test, and names only tests that exist."""
 
 import re
 from pathlib import Path
 
 UNIT = Path(__file__).parents[1]
 NET, TESTS = UNIT / "net", UNIT.parent
-PAGE = TESTS.parent / "tests" / "guide" / "attacks.md"
+PAGE = TESTS.parent / "docs" / "contributing" / "security-tests.md"
 NAMED = re.compile(r"`([\w/]+)`: `(\w+)`")
 ATTACKS = 28
 

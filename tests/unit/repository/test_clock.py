@@ -1,4 +1,4 @@
-"""All timers use one monotonic clock, never the wall clock (tests/guide/bugs-of-others.md, 92)."""
+"""All timers use one monotonic clock, never the wall clock (docs/contributing/known-raft-bugs.md, 92)."""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ def test_no_test_file_is_imported():
 
 
 def test_the_modules_directly_in_tests_are_documented_commands():
-    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *TESTS.glob("guide/*.md")]
+    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *ROOT.glob("docs/contributing/*.md")]
     text = "".join(page.read_text(encoding="utf-8") for page in pages)
     commands = set(re.findall(r"python3? (?:-m )?tests[./](\w+)", text))
     assert {path.stem for path in TESTS.glob("*.py") if path.name not in SPECIAL_FILES} <= commands

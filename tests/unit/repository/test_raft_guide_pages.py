@@ -9,8 +9,8 @@ import pytest
 
 UNIT = Path(__file__).parents[1]
 RAFT = UNIT / "raft"
-PAGES = UNIT.parent / "guide"
-PAPER, BUGS = "paper.md", "bugs-of-others.md"
+PAGES = UNIT.parents[1] / "docs" / "contributing"
+PAPER, BUGS = "raft-conformance.md", "known-raft-bugs.md"
 NAMED = re.compile(r"`([\w/]+)`: `(\w+)`")
 
 

@@ -1,4 +1,4 @@
-"""Every message that docs/how-to/troubleshoot-a-game.md quotes appears verbatim in the library."""
+"""Every message that a troubleshooting page quotes appears verbatim in the library."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 from tests.unit.repository.support.syntax import parse, walk
 
 ROOT = Path(__file__).parents[3]
-PAGE = ROOT / "docs" / "how-to" / "troubleshoot-a-game.md"
+PAGES = [ROOT / "docs" / section / "troubleshooting.md" for section in ("low-level", "network", "rooms")]
 VARIES = re.compile(r"%(?:\.\d)?[dfgs]|…|\b\d[\d.]*\b")
 
 
@@ -21,8 +21,9 @@ def said_by_the_library() -> str:
 
 
 def quoted() -> list[str]:
-    """Return the messages that the page quotes: inline code with more than three lowercase words."""
-    text = re.sub(r"^```.*?^```", "", PAGE.read_text(encoding="utf-8"), flags=re.M | re.S)
+    """Return the messages that the pages quote: inline code with more than three lowercase words."""
+    text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
+    text = re.sub(r"^```.*?^```", "", text, flags=re.M | re.S)
     return [each for each in re.findall(r"`([^`\n]+)`", text) if len(re.findall(r"[a-z]+ ", each)) > 3]
 
 

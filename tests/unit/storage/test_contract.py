@@ -68,7 +68,7 @@ def test_one_write_truncates_and_then_appends(kept, samples):
 def test_an_index_overwritten_twice_holds_the_last_entry(kept, samples):
     """The ABA problem: index 3 is written in terms 1, 2 and 3, within and across batches.
 
-    See rows 67 and 68 of tests/guide/bugs-of-others.md.
+    See rows 67 and 68 of docs/contributing/known-raft-bugs.md.
     """
     kept.storage.write(samples.append(1, 3))
     there = Write(2, truncate_from=LogIndex(3), entries=samples.entries(3, 3, term=2))
@@ -160,7 +160,7 @@ def test_entries_covered_by_the_snapshot_cannot_be_truncated(kept, samples):
 
 
 def test_a_snapshot_from_another_member_replaces_a_log_that_differs(kept, samples):
-    """Saving the snapshot and discarding the log must be one transaction (bugs-of-others.md, row 80)."""
+    """Saving the snapshot and discarding the log must be one transaction (known-raft-bugs.md, row 80)."""
     kept.storage.write(samples.append(1, 10))
     kept.storage.save_snapshot(samples.meta(6, last_term=2), [b"theirs"], replaces_log=True)
     storage = kept.reopen()
@@ -193,7 +193,7 @@ def test_a_snapshot_far_ahead_resets_the_log(kept, samples):
 
 
 def test_a_local_snapshot_never_replaces_a_newer_one(kept, samples):
-    """A newer snapshot arrives while a local one is still being written (bugs-of-others.md, row 84)."""
+    """A newer snapshot arrives while a local one is still being written (known-raft-bugs.md, row 84)."""
     storage = kept.storage
     storage.write(samples.append(1, 4))
     storage.save_snapshot(samples.meta(9, last_term=2), [b"newer"], replaces_log=True)

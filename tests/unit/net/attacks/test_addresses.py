@@ -1,4 +1,4 @@
-"""Known attacks that use forged or advertised addresses (tests/guide/attacks.md)."""
+"""Known attacks that use forged or advertised addresses (docs/contributing/security-tests.md)."""
 
 from failover.ids import MemberId
 from failover.net.addresses import Address

@@ -1,4 +1,4 @@
-"""Known attacks on encrypted channels and their nonce counters (tests/guide/attacks.md)."""
+"""Known attacks on encrypted channels and their nonce counters (docs/contributing/security-tests.md)."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Known attacks on handshakes, with a test for each (tests/guide/attacks.md)."""
+"""Known attacks on handshakes, with a test for each (docs/contributing/security-tests.md)."""
 
 import ast
 import hmac

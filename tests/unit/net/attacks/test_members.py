@@ -1,4 +1,4 @@
-"""Known attacks by a malicious authenticated peer (tests/guide/attacks.md)."""
+"""Known attacks by a malicious authenticated peer (docs/contributing/security-tests.md)."""
 
 import time
 import tracemalloc

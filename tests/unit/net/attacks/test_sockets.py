@@ -1,4 +1,4 @@
-"""Socket errors and edge cases that have broken other receive loops (tests/guide/attacks.md)."""
+"""Socket errors and edge cases that have broken other receive loops (docs/contributing/security-tests.md)."""
 
 import errno
 from contextlib import suppress

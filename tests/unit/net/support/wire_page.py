@@ -1,4 +1,4 @@
-"""Parses the tables in failover/net/wire-format.md and decodes bytes using only those tables.
+"""Parses the tables in docs/internals/wire-format.md and decodes bytes using only those tables.
 
 This module imports nothing from the library (a test checks that), which shows that the page is a sufficient
 specification.
@@ -14,7 +14,7 @@ from typing import Any
 
 import cbor2
 
-PAGE = Path(__file__).parents[4] / "failover" / "net" / "wire-format.md"
+PAGE = Path(__file__).parents[4] / "docs" / "internals" / "wire-format.md"
 _FIELD = re.compile(
     r"(?P<name>\w+): (?P<type>\w+(?:\[\w+\])?)(?: \((?P<bound>[^()]*)\))?"
     r"(?: if (?P<on>\w+)(?: = (?P<value>\d+))?)?"

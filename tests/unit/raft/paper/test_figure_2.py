@@ -1,4 +1,4 @@
-"""The rules in figure 2 of the Raft paper that no other test covers. See tests/guide/paper.md."""
+"""The rules in figure 2 of the Raft paper that no other test covers. See docs/contributing/raft-conformance.md."""
 
 from __future__ import annotations
 

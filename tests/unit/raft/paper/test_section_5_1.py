@@ -1,4 +1,4 @@
-"""Section 5.1 of the Raft paper: roles, terms, and how messages change them. See tests/guide/paper.md."""
+"""Section 5.1 of the Raft paper: roles and terms. See docs/contributing/raft-conformance.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sections 5.4 to 5.6 of the Raft paper: safety, crashes and timing. See tests/guide/paper.md."""
+"""Sections 5.4 to 5.6 of the Raft paper: safety, crashes and timing. See docs/contributing/raft-conformance.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Membership changes by joint consensus (Raft, 6; dissertation, 4). See tests/guide/paper.md."""
+"""Membership changes by joint consensus (Raft, 6; dissertation, 4). See docs/contributing/raft-conformance.md."""
 
 from __future__ import annotations
 
