@@ -1,6 +1,6 @@
 """Crashes each part of a cluster of two players and a witness, with real processes and storage files.
 
-architecture.md has a table of these cases. tests/simulation/test_witness_recovery.py covers all of them in virtual
+elections.md has a table of these cases. tests/simulation/test_witness_recovery.py covers all of them in virtual
 time, so CI runs only some of them here.
 """
 

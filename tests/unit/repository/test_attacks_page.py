@@ -11,7 +11,7 @@ ATTACKS = 28
 
 
 def rows() -> list[list[str]]:
-    """Return the page's table rows as (number, attack, tests)."""
+    """Return the rows of the attack tables as (number, attack, tests)."""
     lines = PAGE.read_text(encoding="utf-8").splitlines()
     return [[cell.strip() for cell in line.strip("| ").split(" | ")] for line in lines if re.match(r"\| \d", line)]
 
@@ -38,7 +38,7 @@ def test_every_attack_names_a_test_or_is_marked_as_pending():
 
 
 def test_every_named_test_exists():
-    named = [pair for row in rows() for pair in NAMED.findall(row[-1])]
+    named = NAMED.findall(PAGE.read_text(encoding="utf-8"))
     assert len(named) > 25
     assert [pair for pair in named if pair[1] not in names_in(pair[0])] == []
 

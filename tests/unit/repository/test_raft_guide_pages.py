@@ -1,4 +1,4 @@
-"""Checks that the test tables in tests/guide are complete and cite only tests that exist."""
+"""Checks that the test tables in docs/contributing are complete and cite only tests that exist."""
 
 from __future__ import annotations
 
