@@ -382,6 +382,17 @@ JOINER_KINDS: frozenset[type] = frozenset(
     | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves}
 )
 
+ONE_WAY_KINDS: frozenset[type] = frozenset(
+    {
+        messages.CommitNotice,
+        messages.RankingNotice,
+        messages.ExitCommitment,
+        messages.PeerCommitment,
+        ShortCodeState,
+    }
+)
+"""Routine messages that get no reply. The silence after one of them is no sign of a broken path."""
+
 WIRE = Codec(
     CORE_KINDS
     | {

@@ -4,7 +4,7 @@ Both `FaultSettings` and the simulator use these profiles. This module only defi
 `diagnostics.faulty_link.AccessLink` is the class that delays and drops the datagrams.
 
 Some parameter values come from published sources, and the rest are our own choices. See
-docs/low-level/testing.md for the origin of each value.
+docs/network/debugging.md for the origin of each value.
 """
 
 from __future__ import annotations

@@ -396,22 +396,22 @@ class Peers:
         if peer is not None and (peer.initiator.is_running or peer.channels.sending is None):
             peer.initiator.hurry(now)
 
-    def send(self, member: MemberId, message: object, now: float) -> None:
+    def send(self, member: MemberId, message: object, now: float, is_one_way: bool = False) -> None:
         """Encode and send a message.
 
         A message that fits in one datagram is sent best effort. A larger one, up to 1 MiB, is split into chunks,
-        and lost chunks are retransmitted.
+        and lost chunks are retransmitted. Pass `is_one_way=True` if the member will not reply to it.
         """
         message_log.sent(member, message)
-        self.send_encoded(member, self._context.codec.encode(message), now)
+        self.send_encoded(member, self._context.codec.encode(message), now, is_one_way)
 
-    def send_encoded(self, member: MemberId, encoded: bytes, now: float) -> None:
+    def send_encoded(self, member: MemberId, encoded: bytes, now: float, is_one_way: bool = False) -> None:
         """Send an already encoded message, so that one encoding can be reused for several members."""
         peer = self._members.get(member)
         if peer is None:
             self.counters["send: not a member"] += 1
             return
-        peer.send_encoded(encoded, now)
+        peer.send_encoded(encoded, now, is_one_way)
 
     def send_snapshot(self, member: MemberId, header: object, source: SnapshotSource, now: float) -> None:
         """Start sending a snapshot to a member.

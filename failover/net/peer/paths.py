@@ -198,14 +198,14 @@ class Paths:
 
     # Sending.
 
-    def send(self, datagram: bytes, now: float, is_critical: bool, is_relaying: bool) -> None:
+    def send(self, datagram: bytes, now: float, is_critical: bool, is_relaying: bool, is_one_way: bool) -> None:
         """Send a datagram to the peer, normally over the active path.
 
         If a reply on the active path is overdue and another path works, the datagram goes over the other path
         instead. If a reply is overdue and `is_critical` is true, the datagram goes over both paths.
 
         Pass `is_relaying=True` if the datagram carries a RELAY frame. The datagram is then kept off relayed paths,
-        because it must not pass through two relays.
+        because it must not pass through two relays. Pass `is_one_way=True` if no reply is due.
         """
         active = self.active
         assert active is not None
@@ -218,7 +218,7 @@ class Paths:
             self._context.transmit(datagram, active)
         else:
             self._context.send(datagram, active, now)
-        if self._unanswered_since == INFINITE:
+        if self._unanswered_since == INFINITE and not is_one_way:
             self._unanswered_since = now
             self._suspect_at = min(self._suspect_at, now + self._reply_timeout_s())
 

@@ -132,7 +132,15 @@ class Peer:
 
     # Sending.
 
-    def emit(self, content: bytes, now: float, *, is_critical: bool = False, is_relaying: bool = False) -> bool:
+    def emit(
+        self,
+        content: bytes,
+        now: float,
+        *,
+        is_critical: bool = False,
+        is_relaying: bool = False,
+        is_one_way: bool = False,
+    ) -> bool:
         """Encrypt frames and send them as one datagram. Return False if there is no channel or no path.
 
         If `is_critical` is true and replies on the active path are overdue, the datagram is also sent over a
@@ -146,7 +154,7 @@ class Peer:
             channel = self.channels.sending
             if channel is None:
                 return False
-        paths.send(channel.seal(content), now, is_critical, is_relaying)
+        paths.send(channel.seal(content), now, is_critical, is_relaying, is_one_way)
         if self._unanswered_since == INFINITE:
             self._expect_reply(now)
         return True
@@ -162,7 +170,7 @@ class Peer:
             self._probe_at = now + self._probe_every_s
             self._wake_at(self._probe_at)
 
-    def send_encoded(self, encoded: bytes, now: float) -> None:
+    def send_encoded(self, encoded: bytes, now: float, is_one_way: bool) -> None:
         """Send an encoded message. A message that does not fit in one datagram is sent in chunks.
 
         If there is no channel to the peer yet, this starts a handshake. A message that fits in one datagram is
@@ -176,7 +184,7 @@ class Peer:
             self._enqueue(encoded)
             self.initiator.start(now)
         elif len(encoded) <= frames.MESSAGE_SIZE_MAX:
-            if not self.emit(frames.message(encoded), now, is_critical=True):
+            if not self.emit(frames.message(encoded), now, is_critical=True, is_one_way=is_one_way):
                 self._enqueue(encoded)
                 self.initiator.start(now)
         elif len(encoded) <= BATCH_SIZE_MAX:

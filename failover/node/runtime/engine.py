@@ -26,7 +26,7 @@ from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from failover.ids import Generation, LogIndex, MemberId, Term
-from failover.messages import CORE_KINDS, WIRE
+from failover.messages import CORE_KINDS, ONE_WAY_KINDS, WIRE
 from failover.net import message_log
 from failover.net.addresses import AnyAddress
 from failover.net.crypto.handshake import TYPE_INITIATION
@@ -430,7 +430,7 @@ class Engine:
             message_log.sent(to, message)
             if message is not previous:  # a message for several followers is encoded once
                 previous, encoded = message, WIRE.encode(message)
-            self._peers.send_encoded(to, encoded, now)
+            self._peers.send_encoded(to, encoded, now, type(message) in ONE_WAY_KINDS)
 
 
 def _drain(items: list[_T]) -> list[_T]:

@@ -48,6 +48,7 @@ from typing import NoReturn, TypeVar
 import trio
 
 from failover.ids import LogIndex, MemberId
+from failover.messages import ONE_WAY_KINDS
 from failover.net.peers import Peers
 from failover.net.sockets import Transport
 from failover.node.runtime.engine import Engine
@@ -172,7 +173,7 @@ class MainLoop:
         if to == self._me:
             self.engine.listener.on_message(to, message)
         else:
-            self.with_peers(lambda peers, now: peers.send(to, message, now))
+            self.with_peers(lambda peers, now: peers.send(to, message, now, type(message) in ONE_WAY_KINDS))
 
     def send_unreliable(self, to: tuple[MemberId, ...], frame: bytes) -> None:
         """Send an unreliable message frame, but only after any pending Raft messages have been sent."""

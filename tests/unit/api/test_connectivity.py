@@ -8,6 +8,7 @@ import trio
 from failover.ids import MemberId
 from failover.messages import LinkReport
 from failover.net.addresses import Address
+from failover.net.peer.paths import Paths
 from failover.node.membership import link_monitor
 from failover.node.membership.link_monitor import LinkMonitor, merge_reports
 from failover.raft.connectivity import Connectivity
@@ -220,3 +221,15 @@ async def test_the_worse_report_of_a_link_counts(from_b, from_c, registered, sta
 
     merged = merge_reports({B: report(C, from_b, "b" in registered), C: report(B, from_c, "c" in registered)})
     assert merged == Connectivity(**{state: frozenset([frozenset((B, C))])})
+
+
+async def test_a_message_without_a_reply_does_not_make_a_working_path_suspect(world, monkeypatch):
+    """A suspect path would be probed, and its heartbeats would also be relayed through other members."""
+    players = await open_cluster(world, "abcde")
+    await trio.sleep(10)
+    suspected = []
+    monkeypatch.setattr(Paths, "_send_while_suspect", lambda *args, **_: suspected.append(args))
+    for number in range(20):  # covers several rankings, and a commit notice at every phase of the heartbeat
+        await players[0].member.request(b"%d" % number)
+        await trio.sleep(1.005)
+    assert suspected == []

@@ -94,7 +94,7 @@ def test_mypy_accepts_the_room_examples_and_catches_wrong_arguments_to_a_move(tm
     require(importlib.util.find_spec("pygame") is not None, "needs pygame-ce")
     root = Path(__file__).parents[3]
     examples = root / "docs" / "examples"
-    tutorial = (root / "docs" / "build-a-game.md").read_text(encoding="utf-8")
+    tutorial = (root / "docs" / "rooms" / "tutorial.md").read_text(encoding="utf-8")
     rules, _, loop, additions = re.findall(r"```python\n(.*?)```", tutorial, re.DOTALL)
     files = [examples / "tic_tac_toe.py", examples / "quiz.py", *(examples / "cards").glob("*.py")]
     for name, text in {"bids.py": f"{rules}\n{additions}", "play.py": loop, "mistakes.py": ROOM_MISTAKES}.items():
