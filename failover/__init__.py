@@ -106,7 +106,7 @@ from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.surroundings import Surroundings
 from failover.raft.timing import Timing
 from failover.settings import Settings
-from failover.state.chance import Chance
+from failover.state.chance import Chance, DeterministicRandom
 from failover.state.cluster_info import Invite
 from failover.state.state_machine import Context, StateMachine
 from failover.storage.contract import Storage
@@ -164,6 +164,7 @@ __all__ = [
     "Closed",
     "ClusterId",
     "Context",
+    "DeterministicRandom",
     "Epoch",
     "Event",
     "EventsDropped",

@@ -624,7 +624,7 @@ async def open_member(
 
     - The library lowers `sys.setswitchinterval` to 0.1 ms (1 ms on Windows), so that its threads run promptly.
     - The library applies `gc.freeze` while the member is open. This keeps garbage collections short, so that they
-      do not delay heartbeats. To opt out, pass `Surroundings(tends_garbage=False)` or call `gc.freeze` yourself.
+      do not delay heartbeats. To opt out, pass `Surroundings(freeze_gc=False)` or call `gc.freeze` yourself.
     - While the member is open, Windows uses 1 ms timers and macOS disables App Nap for this process.
 
     When the `async with` block exits, even by cancellation, a member that is the host hands over that role. The

@@ -31,16 +31,19 @@ LOW_LEVEL = f"{REFERENCE}, for the [low-level API](../../README.md#low-level-api
 EVERY_API = f"{REFERENCE}, for rooms and the low-level API"
 SECTIONS = {"rooms": ROOMS, "settings": EVERY_API, "errors": EVERY_API, "testing": EVERY_API}
 """The first line of each page that is not about the low-level API alone."""
-OLD_NAMES = {"Picture", "QueuePicture", "ServicePicture", "Stroke", "made_up_member"}
+OLD_NAMES = {"Chance", "Picture", "QueuePicture", "ServicePicture", "Stroke", "made_up_member"}
 """Exported names from earlier releases, which keep working but are not documented."""
 OLD_PARAMETERS = {"open_member.found", "start_member.found"}
 INTERNALS = {
     "Request": {"answered", "check_unanswered", "caller", "mark"},
     "DictionaryView": {"hub", "tree"},
+    "FaultKind": {"CRASH_SOON", "LATE_ANSWERS", "MOVE", "RETURN_ELSEWHERE"},
     "QueueView": {"hub"},
     "Status": {"trouble"},
 }
 """Attributes that are public only because an earlier release exposed them."""
+TESTING_TOOLS = {"simulate", "Checked", "check_deterministic"}
+"""The only names in `failover.testing` that other pages link to. Elsewhere, `Counter` is another class."""
 
 
 @dataclass(frozen=True)
@@ -78,7 +81,7 @@ PAGES = {
     "state-machine": Page(
         "State machine and server function",
         "The code that you write, and the objects that the library passes to it.",
-        "StateMachine Context Chance Host MemberPresence Request",
+        "StateMachine Context DeterministicRandom Host MemberPresence Request",
         are_given=True,
     ),
     "settings": Page(
@@ -173,7 +176,8 @@ class Reference:
 
     def _add_anchors(self, page: str, name: str, item: griffe.Object, about: Page) -> None:
         anchor = f"{page}.md" if about.in_table else f"{page}.md#{name.lower()}"
-        self.anchors.setdefault(name, anchor)
+        if page != "testing" or name in TESTING_TOOLS:
+            self.anchors.setdefault(name, anchor)
         self.anchors[f"{page} {name}"] = anchor
         for each in _members(item):
             has_heading = each.is_function and not about.in_table and not _is_short(each)

@@ -167,7 +167,7 @@ class WitnessedGame:
                 transport=transport,
                 # Leave Python's garbage collector at its defaults. Pauses for garbage collection are too short to
                 # affect a witness.
-                surroundings=Surroundings(tends_garbage=False),
+                surroundings=Surroundings(freeze_gc=False),
             ) as witness:
                 self.witness, self._retry_delay_s = witness, RETRY_FIRST_S
                 self._log.opened(witness, has_joined=ticket is not None)

@@ -92,7 +92,7 @@ class Components:
             hard_state=stored.hard_state,
             snapshot=stored.snapshot,
             entries=stored.entries,
-            rng=surroundings.dice,
+            rng=surroundings.rng,
             now=clock(),
             votes_from_index=int(storage.get_note(NOTE_VOTES_FROM) or 0),
             survivor_incarnation=startup.incarnation if settings.survivor_continues else 0,
@@ -161,7 +161,7 @@ class Components:
         self.server = ServerRunner(context, self.approval, self.presence, self.unreliable, serve)
         self.fitness = FitnessWatch(
             custom=fitness,
-            sample=surroundings.look_at_computer,
+            sample=surroundings.sample_system,
             round_trips_s=self.round_trips_s,
             set_score=lambda hint: engine.with_core(lambda core, _: core.set_fitness(hint)),
         )
@@ -182,7 +182,7 @@ class Components:
         is given.
         """
         context = self.context
-        open_mdns = context.surroundings.open_board
+        open_mdns = context.surroundings.open_mdns
         if open_mdns is None and isinstance(self.transport.real, UdpTransport):
             open_mdns = ZeroconfMdns
         if open_mdns is None or not context.settings.lan_discovery:

@@ -90,8 +90,8 @@ class Node:
 
             self._group_members = group_members.GroupMembers(parts, channel)
         parts.engine.listener = Dispatcher(parts)
-        if parts.context.surroundings.look_on is not None:
-            parts.context.surroundings.look_on(parts)
+        if parts.context.surroundings.on_start is not None:
+            parts.context.surroundings.on_start(parts)
 
     @asynccontextmanager
     async def around_block(self) -> AsyncIterator[None]:
@@ -107,8 +107,8 @@ class Node:
         )
         scopes = [trio.CancelScope(shield=True) for _ in tasks]
         heartbeats = None
-        tends_garbage = self.parts.context.surroundings.tends_garbage
-        with frozen_heap() if tends_garbage else nullcontext(), punctual_timers():
+        freeze_gc = self.parts.context.surroundings.freeze_gc
+        with frozen_heap() if freeze_gc else nullcontext(), punctual_timers():
             try:
                 for scope, task in zip(scopes, tasks, strict=True):
                     self._nursery.start_soon(self._shielded, scope, task)

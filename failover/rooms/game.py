@@ -10,7 +10,7 @@ from os import PathLike
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
-from failover import Chance, FailoverError, UsageError
+from failover import DeterministicRandom, FailoverError, UsageError
 
 if TYPE_CHECKING:  # type variables have defaults only from Python 3.13
     import typing_extensions
@@ -116,8 +116,8 @@ def action(method: Callable[..., Any], /, *args: object, label: str | None = Non
     return Action(method, args, kwargs, label)
 
 
-class RoomRandom(Chance, Random):  # type: ignore[misc]  # the two classes name their parameters differently
-    """The type of `ctx.random`: a `random.Random` that keeps the numbers of `Chance` for that class's methods."""
+class RoomRandom(DeterministicRandom, Random):  # type: ignore[misc]  # the two classes name their parameters differently
+    """The type of `ctx.random`: a `random.Random` whose numbers match `DeterministicRandom`'s."""
 
     gauss_next = None
 
@@ -142,7 +142,7 @@ class RoomRandom(Chance, Random):  # type: ignore[misc]  # the two classes name 
     ) -> list[_T]:
         """See `random.sample`."""
         if k is None and counts is None:
-            return Chance.sample(self, items, count)
+            return DeterministicRandom.sample(self, items, count)
         return Random.sample(self, items, count if k is None else k, counts=counts)
 
 

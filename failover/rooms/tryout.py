@@ -151,7 +151,7 @@ def _kept_local(options: dict[str, Any]) -> dict[str, Any]:
     if any(options.get(each) for each in ("bind", "relay", "addresses", "transport", "surroundings")):
         return options
     settings = replace(options.get("settings") or default_settings(), lan_discovery=False, port_mapping=False)
-    surroundings = failover.Surroundings(open_rendezvous=_NoLan)
+    surroundings = failover.Surroundings(open_lan_sockets=_NoLan)
     return {
         "guest_bind": "::",
         **options,

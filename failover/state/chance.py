@@ -17,7 +17,7 @@ from typing import TypeVar
 _T = TypeVar("_T")
 
 
-class Chance:
+class DeterministicRandom:
     """The deterministic random number generator that `Context.random` returns.
 
     It offers a subset of the methods of Python's `random` module. For a given command, it produces the same
@@ -76,3 +76,6 @@ class Chance:
         left = list(items)
         self.shuffle(left)
         return left[:count]
+
+
+Chance = DeterministicRandom  # the name in earlier releases

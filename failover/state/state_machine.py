@@ -10,7 +10,7 @@ from dataclasses import field
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from failover.ids import Epoch, LogIndex, MemberId, immutable
-from failover.state.chance import Chance
+from failover.state.chance import DeterministicRandom
 from failover.state.log_records import VERSION_MAX
 
 if TYPE_CHECKING:
@@ -43,16 +43,16 @@ class Context:
     This value is fixed for each command. If the log is replayed after an upgrade, old commands still get the old
     version.
     """
-    _random: Chance | None = field(default=None, init=False, repr=False, compare=False)
+    _random: DeterministicRandom | None = field(default=None, init=False, repr=False, compare=False)
 
     @property
-    def random(self) -> Chance:
+    def random(self) -> DeterministicRandom:
         """A random number generator that gives the same results on every member.
 
         For example, `context.random.randint(1, 6)` rolls a die.
         """
         if self._random is None:  # create the generator on first use; most commands never need it
-            object.__setattr__(self, "_random", Chance(self.epoch, self.index, self.time))
+            object.__setattr__(self, "_random", DeterministicRandom(self.epoch, self.index, self.time))
         assert self._random is not None
         return self._random
 

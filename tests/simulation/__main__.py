@@ -67,7 +67,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument(
         "--level",
         choices=[*LEVELS, "all"],
-        help="what to simulate; 'all' alternates between the others (default: all, or core with --seed)",
+        help="what to simulate: the Raft core alone, the full stack, or the full stack with survivor_continues; "
+        "'all' alternates between them (default: all, or core with --seed)",
     )
     parser.add_argument("--jobs", type=int, default=1, help="number of worker processes (default: 1)")
     parser.add_argument("--shrink", action="store_true", help="reduce each failing run to a smaller one")
@@ -75,12 +76,22 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--planted", action="store_true", help="test the checkers by planting known bugs")
     parser.add_argument("--trace", action="store_true", help="print every event of one seed")
     parser.add_argument(
-        "--from", dest="since", type=float, default=0.0, help="start the trace at this simulated second"
+        "--from",
+        dest="since",
+        metavar="SECOND",
+        type=float,
+        default=0.0,
+        help="start the trace at this simulated second",
     )
     parser.add_argument("--seconds", type=float, help="length of the fault phase of each run")
-    parser.add_argument("--without", default="", help="comma-separated fault kinds to disable")
     parser.add_argument(
-        "--calm", default="", help=f"comma-separated background faults to disable, from: {', '.join(CALM)}"
+        "--without", default="", help="comma-separated fault kinds to disable, such as 'crash host'"
+    )
+    parser.add_argument(
+        "--calm",
+        default="",
+        help="comma-separated background faults to disable: loss, double (duplication), late (reordering), "
+        "disk (write latency), clocks (drift)",
     )
     parser.add_argument(
         "--calm-hours",
@@ -95,7 +106,7 @@ def parse() -> argparse.Namespace:
         parser.error("--trace requires --seed")
     if arguments.trace and arguments.level == "all":
         parser.error("--trace requires a single --level")
-    known = {stroke for level in LEVELS.values() for stroke in level.strokes}
+    known = {kind for level in LEVELS.values() for kind in level.kinds}
     for given, allowed in ((arguments.without, known), (arguments.calm, set(CALM))):
         if unknown := names(given) - allowed:
             parser.error(f"unknown fault: {', '.join(sorted(unknown))}; choose from {', '.join(sorted(allowed))}")

@@ -67,7 +67,7 @@ def test_no_payment_is_lost_duplicated_or_partially_applied(seconds):
         seconds=seconds,
         seeds=[SEED],
     )
-    assert report.tenures > 2
+    assert report.host_sessions > 2
     assert len(bank.known) > 2 * seconds
 
 
@@ -130,6 +130,6 @@ def test_no_job_is_lost_or_done_twice(seconds):
         seconds=seconds,
         seeds=[SEED],
     )
-    assert report.tenures > 2
+    assert report.host_sessions > 2
     assert len(office.done) > 1.6 * seconds
     assert len(office.given) > len(office.done)

@@ -37,7 +37,7 @@ def test_rekeying_channels_does_not_cause_a_host_migration():
     """Channel keys are renewed every two minutes, and no channel lasts longer than three."""
     game = ExampleGame(Workload(every_s=2.0))
     program = Program(machine=ItemList, serve=game.serve, play=game.play, settings=Settings.internet())
-    link = Link(delay_s=(0.005, 0.02), loss=0.02, double=0.01)
+    link = Link(delay_s=(0.005, 0.02), loss=0.02, duplication=0.01)
     with SimulatedCluster("renewed", program, link=link, clock_rates=(0.9, 1.1)) as world:
         game.world = world
         computers = [world.add_computer() for _ in range(3)]

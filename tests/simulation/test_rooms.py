@@ -276,7 +276,10 @@ def test_a_game_survives_crashes_partitions_and_restarts(prepare, seeds, monkeyp
         act(room, rng)
         audit.watch(room)
 
+    traced = []
+
     def trace(line):
+        traced.append(line)
         if line.startswith("0.000000 member 0 starts its process number 1,"):  # a new run begins
             audit.verify()
             audit.reset()
@@ -284,7 +287,9 @@ def test_a_game_survives_crashes_partitions_and_restarts(prepare, seeds, monkeyp
     report = simulate(game, play=play, check=check, seeds=seeds, seconds=20, trace=trace)
     audit.verify()
     print(report, audit.totals)
-    assert report.tenures > len(seeds)
+    text = "\n".join(traced)
+    assert " sends " in text and " injected FaultKind." in text and "Raft" not in text
+    assert report.host_sessions > len(seeds)
     assert min(audit.totals[name] for name in ("moves", "batches", "on_disconnect", "on_reconnect")) > 0
     assert audit.totals["timers"] > 0 or prepare is tic_tac_toe
 
@@ -368,7 +373,7 @@ def test_each_player_gets_each_of_their_events_once_and_in_order(seeds):
     often = Settings(timing=Timing(snapshot_entries=40, kept_entries=10))
     report = simulate(Gossip, play=play, lobby=lobby, members=4, seeds=seeds, seconds=15, settings=often)
     print(report, totals)
-    assert report.tenures > len(seeds)
+    assert report.host_sessions > len(seeds)
     assert report.matches >= len(seeds)
     assert min(totals[name] for name in ("events", "live values", "in the lobby")) > 0
 

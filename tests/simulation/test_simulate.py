@@ -53,11 +53,11 @@ class Sum:
         return b"%16d" % self.number
 
 
-async def add(member, dice):
+async def add(member, rng):
     while True:
-        await trio.sleep(dice.uniform(0.05, 0.5))
+        await trio.sleep(rng.uniform(0.05, 0.5))
         with suppress(failover.OutcomeUnknown, failover.NotHost):
-            await member.request(b"." * dice.randrange(1, 9), timeout=5.0)
+            await member.request(b"." * rng.randrange(1, 9), timeout=5.0)
 
 
 class Forgetful(Sum):
@@ -87,8 +87,37 @@ def test_a_broken_restore_is_detected_and_reported_with_a_replay_line():
     assert line.startswith("failover.testing.simulate(Forgetful, play=add, ") and line.endswith(", trace=print)")
     given = {"failover": failover, "Forgetful": Forgetful, "add": add, "print": lambda line: None}
     with pytest.raises(Violation) as again:
-        eval(line, given | {"settings": failover.Settings(timing=timing), "faults": faults})
+        eval(line, given)
     assert str(again.value) == str(raised.value)
+
+
+@pytest.mark.parametrize("settings", [None, failover.Settings.wired(), failover.Settings.steady()])
+def test_the_replay_code_works_with_lambdas_settings_and_faults(settings):
+    def check(machine):
+        raise AssertionError
+
+    with pytest.raises(Violation, match=r"check raised AssertionError at test_simulate.py:\d+: raise") as raised:
+        failover.testing.simulate(
+            lambda: Sum(),  # noqa: PLW0108
+            play=lambda member, rng: add(member, rng),  # noqa: PLW0108
+            check=check,
+            settings=settings,
+            faults=Faults.draw(3).without(FaultKind.JOIN),
+            seconds=4 / 3,
+            seeds=[3],
+        )
+    explanation, _, code = str(raised.value).partition("replace your call with:\n")
+    with pytest.raises(Violation) as again:
+        exec(code, {"Sum": Sum, "add": add, "check": check, "print": lambda line: None})
+    assert str(again.value).startswith(explanation)
+
+
+def test_a_stall_reports_the_exception_that_caused_it():
+    async def serve(host):
+        raise KeyError("typo")
+
+    with pytest.raises(Violation, match=r"(?s)did not start hosting.*latest error was KeyError on member 0"):
+        failover.testing.simulate(Sum, serve=serve, seeds=[0])
 
 
 def test_a_state_machine_that_is_not_deterministic_is_found():
@@ -97,7 +126,7 @@ def test_a_state_machine_that_is_not_deterministic_is_found():
 
 
 def test_two_runs_that_differ_are_a_violation():
-    async def play(member, dice):
+    async def play(member, rng):
         await trio.sleep(random.random())
         await member.request(b".")
 
@@ -106,7 +135,7 @@ def test_two_runs_that_differ_are_a_violation():
 
 
 def test_an_exception_in_the_play_function_is_a_violation():
-    async def play(member, dice):
+    async def play(member, rng):
         await member.request(b"")
 
     with pytest.raises(Violation, match="UsageError: a request must be 1 to"):
@@ -123,9 +152,9 @@ def test_the_check_function_receives_the_final_state_machines():
 
 def test_without_faults_the_host_never_changes():
     report = failover.testing.simulate(Sum, play=add, members=3, faults=Faults.none(), seconds=5, seeds=range(2))
-    assert (report.runs, report.tenures) == (2, 2)
+    assert (report.runs, report.host_sessions) == (2, 2)
     assert report.committed > 2 * 3 * 5
-    assert "QuorumLost" not in report.happened
+    assert "QuorumLost" not in report.counts
 
 
 # --- the demo game ---
@@ -156,11 +185,11 @@ class Evening:
         machine.apply = noted
         return machine
 
-    async def play(self, member: failover.Member, dice: random.Random) -> None:
+    async def play(self, member: failover.Member, rng: random.Random) -> None:
         """Play one seat, as the demo game's own player does."""
-        player = Player(member.id, member.status().name, secret=dice.randbytes(32))
+        player = Player(member.id, member.status().name, secret=rng.randbytes(32))
         while True:
-            await trio.sleep(dice.uniform(0.02, 0.1))
+            await trio.sleep(rng.uniform(0.02, 0.1))
             table = member.state
             self.furthest = max(self.furthest, table.turn + (table.phase is Phase.PLAY))
             command = next_request(table, player)
@@ -195,8 +224,8 @@ def test_no_accepted_hexhold_move_is_lost_or_duplicated(seconds, seeds):
         seconds=seconds,
         seeds=range(seeds),
     )
-    assert report.happened["crash host"] + report.happened["cut host"] > 0
-    assert report.tenures > 2 * seeds
+    assert report.counts["crash host"] + report.counts["cut host"] > 0
+    assert report.host_sessions > 2 * seeds
     assert evening.furthest > 3, "the game must have progressed"
     assert len(evening.accepted) > 1.66 * seconds * seeds
     for order in evening.accepted:

@@ -52,4 +52,4 @@ def test_a_spurious_migration_is_printed_with_the_command_that_replays_it(monkey
     assert main() == 1
     printed = capsys.readouterr().out
     assert f"replay: python -m tests.simulation {options} --seed 0 --trace" in printed
-    assert "reason='lease lost'" in printed
+    assert "StopHost: lease lost" in printed

@@ -59,7 +59,7 @@ def check(heard):
 def test_messages_of_a_deposed_host_never_arrive_after_those_of_the_new_host(migrations):
     """The old host's messages are delayed by up to two seconds, and it keeps sending after it reconnects."""
     heard = defaultdict(list)
-    link = Link(delay_s=(0.0005, 0.01), late=0.05, late_s=2.0, loss=0.02, double=0.05)
+    link = Link(delay_s=(0.0005, 0.01), reordering=0.05, reordering_s=2.0, loss=0.02, duplication=0.05)
     with SimulatedCluster("positions", program(heard), link=link, clock_rates=(0.9, 1.1)) as world:
         computers = play(world, 3)
         for _ in range(migrations):

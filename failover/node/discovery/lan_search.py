@@ -60,7 +60,7 @@ class LanSearch:
     Args:
         context: the objects that this member's components share.
         transport: this member's transport, which provides the addresses to announce.
-        open_board: a function that starts mDNS.
+        open_mdns: a function that starts mDNS.
         members: a callback that returns the members to search for.
         on_found: a callback that receives a member's id when new addresses are found for that member.
     """

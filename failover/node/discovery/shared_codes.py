@@ -477,7 +477,7 @@ class SharedCodes:
         from failover.net.lan.short_code_server import CodeServer  # noqa: PLC0415
 
         world = self._context.surroundings
-        sockets = world.open_rendezvous(self._bind, hears_calls=True)
+        sockets = world.open_lan_sockets(self._bind, hears_calls=True)
         check_lan_permission(self._bind, world)
         server = CodeServer(
             code=short_code_text.from_secret(ticket.invite_secret),

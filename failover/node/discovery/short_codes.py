@@ -64,7 +64,7 @@ async def preload(surroundings: Surroundings) -> None:
 
 def check_lan_permission(bind: str, world: Surroundings) -> bool:
     """Return whether this program may use the LAN, and log one warning per process if it may not."""
-    if world.open_rendezvous is UdpLanSockets and is_lan_denied(bind):
+    if world.open_lan_sockets is UdpLanSockets and is_lan_denied(bind):
         _warn_lan_denied()
         return False
     return True
@@ -199,7 +199,7 @@ async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_
     """Look up a code on the LAN. `search_s` replaces the usual time after which the search gives up."""
     from failover.net.lan.short_code_client import SEARCH_S, CodeClient  # noqa: PLC0415
 
-    rendezvous = world.open_rendezvous(bind, hears_calls=False)
+    rendezvous = world.open_lan_sockets(bind, hears_calls=False)
     seeker = CodeClient(
         code=letters,
         entropy=world.entropy,
@@ -281,7 +281,7 @@ async def listed_games(
     if not isinstance(application_id, str):
         raise UsageError(f"application_id must be a string, got {application_id!r}")
     world = surroundings or Surroundings()
-    rendezvous = world.open_rendezvous(bind, hears_calls=False)
+    rendezvous = world.open_lan_sockets(bind, hears_calls=False)
     lister = CodeLister(
         within_s=within_s,
         entropy=world.entropy,

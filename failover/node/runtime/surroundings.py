@@ -19,6 +19,7 @@ import trio
 
 from failover.net.lan.lan_sockets import LanSockets, UdpLanSockets
 from failover.net.lan.mdns import Mdns
+from failover.node.runtime.aliases import renamed_fields
 from failover.node.runtime.disk_writer import OpenWriter, writer_for
 from failover.node.runtime.fitness import SampleSystem, sample_in_thread
 from failover.state.log_records import FEATURE_LEVEL
@@ -87,6 +88,14 @@ else:
         return time.monotonic()
 
 
+@renamed_fields(
+    dice="rng",
+    look_at_computer="sample_system",
+    open_board="open_mdns",
+    open_rendezvous="open_lan_sockets",
+    look_on="on_start",
+    tends_garbage="freeze_gc",
+)
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Surroundings:
     """The environment that a member runs in: its clocks, random numbers, disk writer and discovery services.
@@ -100,24 +109,24 @@ class Surroundings:
     """The wall clock, in seconds since 1970. It is used for times that are compared across restarts or between
     computers.
     """
-    dice: Callable[[], float] = random.random
+    rng: Callable[[], float] = random.random
     """The RNG for randomized timeouts. It returns a float in [0, 1)."""
     entropy: Entropy = os.urandom
     """The source of secure random bytes for keys and ids."""
     open_writer: OpenWriter = writer_for
     """The factory for the disk writer. The result must implement `failover.node.runtime.disk_writer.Writer`."""
-    look_at_computer: SampleSystem = sample_in_thread
+    sample_system: SampleSystem = sample_in_thread
     """A function that samples the CPU times and the battery charge, for the default fitness score."""
     resolve: Resolve = resolve_by_system
     """Resolves a DNS name to IP addresses."""
-    open_board: OpenMdns | None = None
+    open_mdns: OpenMdns | None = None
     """A function that starts mDNS. Members use mDNS to find each other after their addresses change.
 
     The default, None, selects the zeroconf package if the member has a UDP transport.
     """
-    open_rendezvous: OpenLanSockets = UdpLanSockets
+    open_lan_sockets: OpenLanSockets = UdpLanSockets
     """Opens the LAN sockets over which a short code is exchanged for a ticket."""
-    look_on: Callable[[Any], None] | None = None
+    on_start: Callable[[Any], None] | None = None
     """A test hook that is called with the member's internal components before the first main loop iteration."""
     environ: Mapping[str, str] = field(default_factory=lambda: os.environ)
     """The environment variables."""
@@ -125,5 +134,5 @@ class Surroundings:
     """The highest feature level (version of the library's protocol) that the member supports. Set a lower value to
     simulate an older version of the library.
     """
-    tends_garbage: bool = True
+    freeze_gc: bool = True
     """Whether to exclude long-lived objects from garbage collection with `gc.freeze` while the member is open."""

@@ -21,6 +21,7 @@ from typing import Any
 
 from failover.errors import UsageError
 from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
+from failover.node.runtime.aliases import renamed_fields
 from failover.state.state_machine import Context, StateMachine
 from failover.testing.checkers import Violation
 from failover.testing.determinism.worker import CHUNK_MAX_MS, SnapshotResult, WorkerProcess
@@ -57,6 +58,7 @@ A generator function can receive the state machine's reply to each command: `rep
 """
 
 
+@renamed_fields(pieces="chunks", slowest_piece_ms="slowest_chunk_ms")
 @dataclass(slots=True)
 class DeterminismReport:
     """Statistics from a successful `check_deterministic` run."""
@@ -65,9 +67,9 @@ class DeterminismReport:
     """Number of commands that both processes applied."""
     restores: int = 0
     """Number of snapshots that were restored and produced the expected digest."""
-    pieces: int = 0
+    chunks: int = 0
     """Total number of chunks in the restored snapshots."""
-    slowest_piece_ms: float = 0.0
+    slowest_chunk_ms: float = 0.0
     """The most CPU time taken to produce one snapshot chunk, in milliseconds.
 
     A chunk that takes more than 5 ms delays a member's heartbeats.
@@ -76,14 +78,14 @@ class DeterminismReport:
     def add(self, copied: SnapshotResult) -> None:
         """Add the measurements of one restored snapshot to the report."""
         self.restores += 1
-        self.pieces += copied.chunks
-        self.slowest_piece_ms = max(self.slowest_piece_ms, copied.slowest_chunk_ms)
+        self.chunks += copied.chunks
+        self.slowest_chunk_ms = max(self.slowest_chunk_ms, copied.slowest_chunk_ms)
 
     def __str__(self) -> str:
-        late = f" (recommended maximum: {CHUNK_MAX_MS:g} ms)" if self.slowest_piece_ms > CHUNK_MAX_MS else ""
+        late = f" (recommended maximum: {CHUNK_MAX_MS:g} ms)" if self.slowest_chunk_ms > CHUNK_MAX_MS else ""
         return (
             f"{self.commands} commands matched in two processes; {self.restores} snapshots restored, "
-            f"{self.pieces} chunks, slowest chunk {self.slowest_piece_ms:.2f} ms{late}"
+            f"{self.chunks} chunks, slowest chunk {self.slowest_chunk_ms:.2f} ms{late}"
         )
 
 

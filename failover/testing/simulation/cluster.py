@@ -21,6 +21,7 @@ from failover.testing.simulation.computer import Computer
 from failover.testing.simulation.observer import Observer
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.trio_runs import deterministic_runs
+from failover.testing.simulation.virtual_time import TIMED_OUT
 from failover.testing.simulation.world import Program, World
 
 OPEN_TIMEOUT_S = 60.0
@@ -87,7 +88,9 @@ class SimulatedCluster(World):
         first = self.computers[0]
         first.is_founder = True
         first.start()
-        self.run_until(lambda: self.observer.host() is not None, OPEN_TIMEOUT_S)
+        self.run_until(
+            lambda: self.observer.host() is not None, OPEN_TIMEOUT_S, "the first member did not start hosting"
+        )
 
     def join_computers(self, computers: list[Computer]) -> None:
         """Start a member on each of `computers`, and wait until all these members have joined the cluster.
@@ -98,13 +101,15 @@ class SimulatedCluster(World):
         opener = self.computers[0].process
         assert opener is not None
         opener.run_task(lambda member: member.invite(uses=min(64, len(computers)), expires_s=0), tickets.append)
-        self.run_until(lambda: bool(tickets), OPEN_TIMEOUT_S)
+        self.run_until(lambda: bool(tickets), OPEN_TIMEOUT_S, "the host did not create a ticket")
         if isinstance(tickets[0], FailoverError):
             raise NoProgress(f"could not create a ticket: {tickets[0]}")
         for computer in computers:
             computer.ticket = tickets[0]
             computer.start()
-        self.run_until(lambda: all(computer.is_open for computer in computers), OPEN_TIMEOUT_S)
+        self.run_until(
+            lambda: all(computer.is_open for computer in computers), OPEN_TIMEOUT_S, "not all members joined"
+        )
 
     def run(self, seconds: float) -> None:
         """Advance the simulation by `seconds` of virtual time.
@@ -114,13 +119,15 @@ class SimulatedCluster(World):
         """
         self.time.run(seconds)
 
-    def run_until(self, condition: Callable[[], bool], limit_s: float) -> float:
+    def run_until(self, condition: Callable[[], bool], limit_s: float, problem: str = TIMED_OUT) -> float:
         """Advance the simulation until `condition` is true, and return the elapsed simulated seconds.
 
-        Raises NoProgress if the condition is still false after `limit_s` seconds.
+        Raises NoProgress if the condition is still false after `limit_s` seconds. The message begins with
+        `problem`, and describes each member.
         """
         try:
-            return self.time.run_until(condition, limit_s)
+            return self.time.run_until(condition, limit_s, problem)
         except NoProgress as error:
-            seen = "; ".join(computer.describe() for computer in self.computers)
-            raise NoProgress(f"{error}: {seen}") from None
+            seen = "".join(f"\n  {computer.describe()}" for computer in self.computers)
+            cause = self.last_error and f"\nthe latest error was {self.last_error}"
+            raise NoProgress(f"{error}:{seen}{cause}") from None

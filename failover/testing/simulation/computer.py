@@ -130,7 +130,9 @@ class Computer:
         dies too, as in a power failure.
         """
         if self.process is not None:
-            self.world.trace(f"{self} crashes{' silently' if silently else ''}")
+            self.world.trace(
+                f"{self} crashes{' without a crash report, as in a power failure' if silently else ''}"
+            )
             self.process.has_watchdog &= not silently
             self.process.crash()
 
@@ -148,14 +150,14 @@ class Computer:
         """Return a one-line summary of the member's state for failure messages."""
         process = self.process
         if process is None:
-            return f"{self} is {'no longer a member' if self.is_gone else 'off'}"
+            return f"{self} is {'no longer a member' if self.is_gone else 'not running'}"
         if process.node is None:
-            return f"{self} is opening"
+            return f"{self} is starting"
         core, session = core_of(process.node), process.node.server.session
         return (
-            f"{self} {'up' if process.is_running else 'paused'} {core.role.value} term {core.term} "
-            f"log {core.log.base_index}..{core.log.last_index} commit {core.commit_index} "
-            f"applied {core.applied_index} {'hosts' if session is not None else ''}"
+            f"{self} is {'running' if process.is_running else 'paused'}{'' if session is None else ' as host'} "
+            f"(Raft {core.role.value}, term {core.term}, log {core.log.base_index}..{core.log.last_index}, "
+            f"committed {core.commit_index}, applied {core.applied_index})"
         )
 
     def ended(self, error: BaseException | None) -> None:
@@ -178,7 +180,7 @@ class Computer:
             if not isinstance(each, EXPECTED_ERRORS):
                 raise Violation(f"{self} exited with {type(each).__name__}: {each}") from each
             self.world.happened[f"did not open: {type(each).__name__}"] += 1
-        self.world.trace(f"the process on {self} failed: {error}")
+        self.world.trace(f"{self} {'exits' if self.has_opened else 'cannot join'}: {error}")
 
 
 class MemberProcess(Process):
@@ -207,14 +209,14 @@ class MemberProcess(Process):
         surroundings = Surroundings(
             clock=self.read_clock,
             unix_time=self._read_wall_clock,
-            dice=rng.random,
+            rng=rng.random,
             entropy=rng.randbytes,
             open_writer=self.open_writer,
-            look_at_computer=self._sample_system,
-            open_board=None if self.world.lan is None else self.world.lan.open_for(computer.number),
+            sample_system=self._sample_system,
+            open_mdns=None if self.world.lan is None else self.world.lan.open_for(computer.number),
             resolve=self.world.resolve,
-            look_on=self._on_start,
-            tends_garbage=False,
+            on_start=self._on_start,
+            freeze_gc=False,
         )
         with self._scope:
             async with open_member(
@@ -329,6 +331,7 @@ class MemberProcess(Process):
         If the member is the host, it transfers leadership first.
         """
         if self._closing is not None and self.is_running:
+            self.world.trace(f"{self} quits")
             with self._run.inside():
                 self._closing.set()
             self.step()

@@ -6,6 +6,7 @@ import random
 from dataclasses import dataclass, replace
 from enum import Enum
 
+from failover.node.runtime.aliases import renamed_fields
 from failover.testing.simulation.simulated_network import Link
 
 CLOCK_RATES = (0.905, 0.905, 1.0, 1.095, 1.095, 0.97, 1.04)
@@ -23,7 +24,7 @@ class FaultKind(Enum):
     """Kill a random member's process."""
     CRASH_HOST = "crash host"
     """Kill the host's process."""
-    CRASH_SOON = "crash soon"
+    CRASH_IN_STEP = "crash soon"
     """Kill a random process in the middle of its work, after up to 10 more datagrams or disk writes."""
     CRASH_ALL = "crash all"
     """Kill all processes at once, as in a power failure, and restart them within a second."""
@@ -39,7 +40,7 @@ class FaultKind(Enum):
     """Freeze the host's process, as SIGSTOP does, while its clocks keep running."""
     PAUSE_IN_STEP = "pause in step"
     """Freeze a random process in the middle of its work, at a clock reading, a socket call or a disk call."""
-    LATE_ANSWERS = "late answers"
+    STALE_MESSAGES = "late answers"
     """Restart a random member, and let its peers send the new process messages that were meant for the old one."""
     BUSY = "busy"
     """Block a random member's event loop with application code. The heartbeat thread keeps running."""
@@ -70,9 +71,9 @@ class FaultKind(Enum):
     """Delay the datagrams from one random member to another by up to 2 seconds."""
     HEAL = "heal"
     """Repair all cut and slow links, and resume all paused or sleeping processes."""
-    MOVE = "move"
+    CHANGE_ADDRESS = "move"
     """Change a running member's public address, as NAT rebinding does."""
-    RETURN_ELSEWHERE = "return elsewhere"
+    RESTART_AT_NEW_ADDRESS = "return elsewhere"
     """Crash a member and restart it at a different address."""
     SLOW_DISK = "slow disk"
     """Stall a random disk for up to 0.3 seconds."""
@@ -89,11 +90,17 @@ class FaultKind(Enum):
     REMOVE = "remove"
     """Remove a random member from the cluster."""
 
+    # Names from earlier releases.
+    CRASH_SOON = CRASH_IN_STEP
+    LATE_ANSWERS = STALE_MESSAGES
+    MOVE = CHANGE_ADDRESS
+    RETURN_ELSEWHERE = RESTART_AT_NEW_ADDRESS
+
 
 FAULT_WEIGHTS = {
     FaultKind.CRASH: 3.0,
     FaultKind.CRASH_HOST: 2.0,
-    FaultKind.CRASH_SOON: 3.0,
+    FaultKind.CRASH_IN_STEP: 3.0,
     FaultKind.CRASH_ALL: 0.3,
     FaultKind.RESTART: 6.0,
     FaultKind.CLOSE: 1.5,
@@ -101,7 +108,7 @@ FAULT_WEIGHTS = {
     FaultKind.PAUSE: 2.0,
     FaultKind.PAUSE_HOST: 2.0,
     FaultKind.PAUSE_IN_STEP: 4.0,
-    FaultKind.LATE_ANSWERS: 1.5,
+    FaultKind.STALE_MESSAGES: 1.5,
     FaultKind.BUSY: 2.0,
     FaultKind.BUSY_HOST: 2.0,
     FaultKind.SUSPEND: 1.0,
@@ -115,8 +122,8 @@ FAULT_WEIGHTS = {
     FaultKind.CUT_HOST: 2.5,
     FaultKind.SLOW_LINK: 1.0,
     FaultKind.HEAL: 6.0,
-    FaultKind.MOVE: 0.5,
-    FaultKind.RETURN_ELSEWHERE: 0.5,
+    FaultKind.CHANGE_ADDRESS: 0.5,
+    FaultKind.RESTART_AT_NEW_ADDRESS: 0.5,
     FaultKind.SLOW_DISK: 1.5,
     FaultKind.HANG_DISK: 0.5,
     FaultKind.FULL_DISK: 1.0,
@@ -128,6 +135,7 @@ FAULT_WEIGHTS = {
 """The relative frequency of each fault kind."""
 
 
+@renamed_fields(strokes="kinds", files="sqlite_fraction")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Faults:
     """Configures the faults that `simulate` injects.
@@ -137,13 +145,13 @@ class Faults:
 
     every_s: float = 1.0
     """Mean time between two injected faults, in simulated seconds."""
-    strokes: frozenset[FaultKind] = frozenset(FaultKind)
+    kinds: frozenset[FaultKind] = frozenset(FaultKind)
     """The kinds of faults that may be injected."""
-    link: Link = Link(loss=0.01, double=0.01, late=0.01)
+    link: Link = Link(loss=0.01, duplication=0.01, reordering=0.01)
     """The latency, packet loss and duplication of a network link that has no injected fault."""
     disk_s: tuple[float, float] | None = (0.0002, 0.002)
     """Minimum and maximum duration of a disk write in seconds, or None for instant writes."""
-    files: float = 0.3
+    sqlite_fraction: float = 0.3
     """The fraction of computers that use a real SQLite file instead of in-memory storage."""
     clock_rates: tuple[float, ...] = CLOCK_RATES
     """The possible clock speeds, where 1.0 is an accurate clock. Each process gets a random one."""
@@ -153,7 +161,7 @@ class Faults:
     @classmethod
     def none(cls) -> Faults:
         """Return a configuration with no faults, a lossless network and accurate clocks."""
-        return cls(strokes=frozenset(), link=Link(), files=0.0, clock_rates=(1.0,))
+        return cls(kinds=frozenset(), link=Link(), sqlite_fraction=0.0, clock_rates=(1.0,))
 
     @classmethod
     def draw(cls, seed: int) -> Faults:
@@ -161,24 +169,24 @@ class Faults:
 
         The fault rate, network quality, disk speed, storage type and clock drift all vary with the seed.
         """
-        dice = random.Random(f"faults {seed}")
+        rng = random.Random(f"faults {seed}")
         return cls(
-            every_s=dice.choice((0.2, 0.7, 2.0)),
-            link=dice.choice(LINKS),
-            disk_s=dice.choice((None, (0.0, 0.0), (0.0002, 0.002), (0.001, 0.02), (0.01, 0.12))),
-            files=dice.choice((0.0, 0.3, 1.0)),
-            clock_rates=CLOCK_RATES if dice.random() < 0.8 else (1.0,),
+            every_s=rng.choice((0.2, 0.7, 2.0)),
+            link=rng.choice(LINKS),
+            disk_s=rng.choice((None, (0.0, 0.0), (0.0002, 0.002), (0.001, 0.02), (0.01, 0.12))),
+            sqlite_fraction=rng.choice((0.0, 0.3, 1.0)),
+            clock_rates=CLOCK_RATES if rng.random() < 0.8 else (1.0,),
         )
 
-    def without(self, *strokes: FaultKind) -> Faults:
+    def without(self, *kinds: FaultKind) -> Faults:
         """Return a copy of this configuration with the given fault kinds disabled."""
-        return replace(self, strokes=self.strokes - set(strokes))
+        return replace(self, kinds=self.kinds - set(kinds))
 
 
 LINKS = (
     Link(),
-    Link(delay_s=(0.0005, 0.005), late=0.01, late_s=0.1, loss=0.01, double=0.01),
-    Link(delay_s=(0.001, 0.02), late=0.05, late_s=0.5, loss=0.05, double=0.05),
-    Link(delay_s=(0.0001, 0.03), late=0.1, late_s=3.0, loss=0.25, double=0.2),
-    Link(delay_s=(0.02, 0.06), late=0.02, late_s=1.0, loss=0.02, double=0.02),
+    Link(delay_s=(0.0005, 0.005), reordering=0.01, reordering_s=0.1, loss=0.01, duplication=0.01),
+    Link(delay_s=(0.001, 0.02), reordering=0.05, reordering_s=0.5, loss=0.05, duplication=0.05),
+    Link(delay_s=(0.0001, 0.03), reordering=0.1, reordering_s=3.0, loss=0.25, duplication=0.2),
+    Link(delay_s=(0.02, 0.06), reordering=0.02, reordering_s=1.0, loss=0.02, duplication=0.02),
 )

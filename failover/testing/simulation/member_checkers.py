@@ -68,6 +68,10 @@ class OneHostSession:
 
 HEARTBEATS_KEPT = 4_000
 CLOCK_RATE_MAX = 1.1
+DIVERGENCE_HINT = (
+    "Either `apply` is not deterministic, or `snapshot` and `restore` lose part of the state. "
+    "`failover.testing.Checked` can find the field that differs."
+)
 RELIED_ON = 0.9
 """The largest fraction of a promised period that the leader's lease can cover.
 
@@ -209,7 +213,10 @@ class ExactlyOnce:
         which = _request_key(caller.member, caller.session, caller.number, key)
         known = self._reply.setdefault(which, reply)
         if known != reply:
-            raise Violation(f"request {_format_key(which)} produced different replies: {known!r} and {reply!r}")
+            raise Violation(
+                f"request {_format_key(which)} produced different replies: {known!r} and {reply!r}. "
+                f"{DIVERGENCE_HINT}"
+            )
 
     def answers(self, member: MemberId, session: int, number: int, reply: bytes, key: bytes | None = None) -> None:
         """Check that the reply delivered to the sender is the reply that the state machine returned."""
@@ -262,7 +269,8 @@ class SameStates:
         known = self._digests.setdefault(index, digest)
         if known != digest:
             raise Violation(
-                f"the state of {member.hex()[:8]} at index {index} differs from that of the other members"
+                f"the state of member {member.hex()[:8]} after log entry {index} differs from that of the other "
+                f"members. {DIVERGENCE_HINT}"
             )
 
 

@@ -11,7 +11,20 @@ import zlib
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from failover.events import Event, MemberLeft, StateDiverged, StopHost
+from failover.events import (
+    BecomeHost,
+    Event,
+    HostChanged,
+    MemberConnected,
+    MemberDisconnected,
+    MemberJoined,
+    MemberLeft,
+    QuorumLost,
+    QuorumRegained,
+    StateDiverged,
+    StopHost,
+    Stopped,
+)
 from failover.ids import Epoch, LogIndex, MemberId, Term
 from failover.raft.messages import Entry, HeartbeatResponse, Message
 from failover.raft.status import Role
@@ -27,6 +40,7 @@ from failover.testing.checkers import (
 from failover.testing.simulation.bounds import check_bounds
 from failover.testing.simulation.computer import Computer, MemberProcess, core_of
 from failover.testing.simulation.member_checkers import (
+    DIVERGENCE_HINT,
     AloneOnlyAfterAnExit,
     EventsInOrder,
     ExactlyOnce,
@@ -42,6 +56,12 @@ if TYPE_CHECKING:
 
 BOUNDS_EVERY = 200
 """Number of simulation steps between two checks that a member's queues and tables are within their limits."""
+HOST_CHANGE_CAUSES = {
+    "handed over": ", because the previous host stepped down",
+    "crashed": ", because the previous host crashed",
+    "silent": ", because the previous host stopped responding",
+}
+"""How the trace explains each `HostChanged.cause`. The first host that a member sees needs no explanation."""
 
 
 class Observer:
@@ -181,10 +201,8 @@ class Observer:
             self._leads(node)
         line = f"{self.world.time.now:.9f} {process.computer} {self._seen[process]} {core.role.value}"
         self.digest = zlib.crc32(line.encode(), self.digest)
-        self.world.trace(
-            f"{process.computer} {core.role.value} term {core.term} log {log.base_index}..{log.last_index} "
-            f"commit {core.commit_index} applied {core.applied_index}"
-        )
+        if self.world.program.traces_raft:
+            self.world.trace(process.computer.describe())
 
     def _leads(self, node: Components) -> None:
         core, me, log = core_of(node), node.context.me, core_of(node).log
@@ -232,7 +250,6 @@ class Observer:
         if node.engine.lease[0] == term and process.clock.now() < node.engine.lease[1]:
             self.one_host_session.begins(node.context.me, Epoch(node.replica.cluster_info.generation, term))
         self.one_history.hosts(node.context.me, term, core_of(node).applied_index)
-        self.world.trace(f"{process.computer} becomes host in term {term}")
 
     def _has_become_host(self, process: MemberProcess, node: Components) -> None:
         self._host_sessions[process] = node.server.session
@@ -260,9 +277,11 @@ class Observer:
         self.world.happened[type(event).__name__] += 1
         if isinstance(event, StopHost):
             self.world.happened[f"stopped: {event.reason}"] += 1
-        self.world.trace(f"{process.computer} emits {event}")
+        self.world.trace(f"{process.computer} emits {type(event).__name__}{_details(event)}")
+        if isinstance(event, StopHost | Stopped) and event.error is not None:
+            self.world.last_error = f"{type(event.error).__name__} on {process.computer}: {event.error}"
         if isinstance(event, StateDiverged):
-            raise Violation(f"{process.computer} emitted {event}")
+            raise Violation(f"{process.computer} emitted {event}: the members' states differ. {DIVERGENCE_HINT}")
         if isinstance(event, MemberLeft):
             for computer in self._computers:
                 computer.is_gone |= computer.member == event.member
@@ -317,6 +336,26 @@ class Observer:
     def _answered(self, me: MemberId, node: Components, pending: Any, reply: bytes | None) -> None:
         if reply is not None and not pending.is_system and not pending.done.is_set():
             self.once.answers(me, node.requests._session, pending.number, reply, pending.key)
+
+
+def _details(event: Event) -> str:
+    """Return what the trace shows after an event's name. Members appear by name, because the trace has no IDs."""
+    match event:
+        case HostChanged():
+            return f": the host is {event.name or 'another member'}{HOST_CHANGE_CAUSES.get(event.cause, '')}"
+        case MemberJoined() | MemberLeft() | MemberConnected() | MemberDisconnected():
+            return f": {event.name}"
+        case StopHost(error=error) | Stopped(error=error) if error is not None:
+            return f": {type(error).__name__}: {error}"
+        case StopHost():
+            return f": {event.reason}"
+        case QuorumLost():
+            return ": too few members are reachable, so the game pauses"
+        case QuorumRegained():
+            return ": the game continues"
+        case BecomeHost() | Stopped():
+            return ""
+    return str(event).removeprefix(type(event).__name__)
 
 
 def _key(record: object) -> bytes | None:

@@ -195,6 +195,7 @@ class Process:
     def pause(self, seconds: float) -> None:
         """Freeze the process for `seconds`, as SIGSTOP does. Its clocks keep running and datagrams queue up."""
         now = self.world.true_time()
+        self.world.trace(f"{self} freezes for {seconds:g} s")
         self._busy_until = 0.0
         self.paused_until = max(self.paused_until, now + seconds)
         self.world.time.at(self.paused_until, self._resume)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import reprlib
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -33,6 +34,18 @@ CHOICES_MAX, LATE_CHOICE_CHANCE = 4, 0.1
 Act = Callable[[Room[Any], random.Random], object]
 
 
+class _TracedRoom(Room[Any]):
+    """A room that adds each move that its player sends to the trace."""
+
+    trace: Callable[[str], None]
+
+    def send(self, method: Any, /, *args: Any, **kwargs: Any) -> Any:
+        reply = super().send(method, *args, **kwargs)
+        arguments = [*map(reprlib.repr, args), *(f"{key}={reprlib.repr(each)}" for key, each in kwargs.items())]
+        self.trace(f"sends {getattr(method, '__name__', method)}({', '.join(arguments)})")
+        return reply
+
+
 class SimulatedRoom:
     """Runs a room on each simulated computer. The players get ready for every match, and then call `play`."""
 
@@ -42,6 +55,8 @@ class SimulatedRoom:
             self._play = self._play_at_random
         self._bugs: list[tuple[str, Exception]] = []
         self._has_acted = False
+        self.trace: Callable[[str], None] = lambda line: None
+        """Adds a line to the trace of the current run."""
         self.matches = 0
         """How many matches have started in the current run, as far as the players have seen."""
         self.members = min(max(members, game.min_players), game.max_players + game.max_spectators)
@@ -52,6 +67,7 @@ class SimulatedRoom:
 
         def on_bug(name: str, error: Exception) -> None:
             self._bugs.append((name, error))
+            self.trace(f"{name} raises {type(error).__name__}: {error}")
 
         async def call(function: Callable[[], object]) -> object:  # threads do not work in virtual time
             await trio.lowlevel.checkpoint()
@@ -62,6 +78,7 @@ class SimulatedRoom:
             serve=partial(serve, self._schema, partial(on_bug, "migrate"), on_bug=on_bug, call=call),
             play=self._run_player,
             settings=room_settings(settings),
+            traces_raft=False,
         )
 
     def check(self, check: Callable[[Any], None] | None, machine: Any) -> None:
@@ -71,9 +88,9 @@ class SimulatedRoom:
             check(self._schema.load(machine.room))
 
     @contextmanager
-    def seeded(self, seed: int) -> Iterator[None]:
+    def seeded(self, seed: int, trace: Callable[[str], None]) -> Iterator[None]:
         """Begin a run. Seed the `random` module, so that the seed also replays a game that uses it."""
-        previous, self.matches = random.getstate(), 0
+        previous, self.matches, self.trace = random.getstate(), 0, trace
         random.seed(seed)
         try:
             yield
@@ -102,7 +119,8 @@ class SimulatedRoom:
 
     async def _run_player(self, member: Member[Any], rng: random.Random) -> None:
         link = Link(self._schema, trio.current_time)
-        room: Room[Any] = Room(self._schema, link, lambda is_leaving: None)
+        room = _TracedRoom(self._schema, link, lambda is_leaving: None)
+        room.trace = lambda line: self.trace(f"{room.player.name} {line}")
         link.attach(member)
 
         async def forward_events() -> None:
@@ -119,7 +137,9 @@ class SimulatedRoom:
                 await trio.sleep(rng.uniform(*ACT_EVERY_S))
                 self._raise_bug()
                 room._refresh()  # unlike `poll`, this leaves the events for `play`
-                self.matches = max(self.matches, room.match)
+                if room.match > self.matches:
+                    self.matches = room.match
+                    self.trace(f"match {room.match} has started")
                 if room.phase == "playing" and room.seat is not None:
                     if self._play is not None:
                         self._play(room, rng)

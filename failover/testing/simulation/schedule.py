@@ -36,8 +36,8 @@ class FaultSchedule:
 
     `ends` is the simulation time at which the injection stops.
 
-    Each `FaultKind` has its own method, such as `_crash_host` for `CRASH_HOST`. The method returns False if the
-    fault cannot be injected at that moment.
+    Each `FaultKind` has a method named after its value, such as `_crash_host` for `CRASH_HOST`. The method
+    returns False if the fault cannot be injected at that moment.
     """
 
     def __init__(self, world: SimulatedCluster, seed: int, faults: Faults, ends: float) -> None:
@@ -52,7 +52,7 @@ class FaultSchedule:
 
         If two disconnected members both changed their addresses, neither could find the other again.
         """
-        self._kinds = sorted(faults.strokes, key=lambda kind: kind.name)
+        self._kinds = sorted(faults.kinds, key=lambda kind: kind.value)
         if self._kinds:
             self._plan_next()
 
@@ -63,9 +63,12 @@ class FaultSchedule:
 
     def _act(self) -> None:
         kind = self._rng.choices(self._kinds, [FAULT_WEIGHTS[kind] for kind in self._kinds])[0]
-        action: Callable[[], bool] = getattr(self, f"_{kind.name.lower()}")
+        action: Callable[[], bool] = getattr(self, f"_{kind.value.replace(' ', '_')}")
+        cut_before = set(self._world.network.cut)
         if action():
             self._world.happened[kind.value] += 1
+            cut = ", ".join(f"{a}->{b}" for a, b in sorted(self._world.network.cut - cut_before) if a != b)
+            self._world.trace(f"injected {kind}{cut and f', which cuts the links {cut}'}")
         self._plan_next()
 
     # --- choosing a target ---
@@ -308,7 +311,9 @@ class FaultSchedule:
         return self._stall(self._rng.choice((1.0, 5.0, 20.0)))
 
     def _stall(self, seconds: float) -> bool:
-        disk, now = self._any_computer().disk, self._world.time.now
+        computer, now = self._any_computer(), self._world.time.now
+        self._world.trace(f"the disk of {computer} stalls for {seconds:g} s")
+        disk = computer.disk
         disk.stalled_until = max(disk.stalled_until, min(now + seconds, self._ends))
         return True
 
@@ -317,7 +322,9 @@ class FaultSchedule:
         # does not use that writer, so skip this fault.
         if self._faults.disk_s is None:
             return False
-        disk = self._any_computer().disk
+        computer = self._any_computer()
+        self._world.trace(f"the disk of {computer} is full")
+        disk = computer.disk
         disk.is_full = True
 
         def make_room() -> None:
@@ -344,7 +351,7 @@ class FaultSchedule:
         def has_ticket(ticket: Any) -> None:
             if isinstance(ticket, FailoverError) or len(self._world.computers) >= self._faults.computers_max:
                 return
-            has_file = self._rng.random() < self._faults.files
+            has_file = self._rng.random() < self._faults.sqlite_fraction
             is_witness = self._is_witnessed and self._witness_rng.random() < WITNESS_JOIN_PROBABILITY
             newcomer = self._world.add_computer(
                 has_file=has_file, disk_s=self._faults.disk_s, is_witness=is_witness

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+import traceback
 import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable
@@ -9,17 +11,20 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from inspect import iscoroutinefunction
+from pathlib import Path
 from random import Random
 from typing import Any, cast
 
 from failover.errors import UsageError
 from failover.node.hosting.server_runner import Serve
+from failover.node.runtime.aliases import renamed_fields
 from failover.rooms import Game, Room
 from failover.settings import Settings
 from failover.state.state_machine import StateMachine
 from failover.testing.checkers import Violation
 from failover.testing.simulation.cluster import SimulatedCluster
-from failover.testing.simulation.faults import Faults
+from failover.testing.simulation.faults import FaultKind, Faults
+from failover.testing.simulation.replay_code import replay_code
 from failover.testing.simulation.rooms import SimulatedRoom
 from failover.testing.simulation.trial import FAULT_PHASE_S, ClusterTrial, TrialResult
 from failover.testing.simulation.world import Play, Program
@@ -28,6 +33,7 @@ LINES_SHOWN = 25
 """Number of trace lines to include in a violation's message."""
 
 
+@renamed_fields(tenures="host_sessions", happened="counts")
 @dataclass(slots=True)
 class Report:
     """Statistics from a successful `simulate` call, summed over all runs."""
@@ -36,12 +42,12 @@ class Report:
     """Number of completed simulation runs, one per seed."""
     simulated_s: float = 0.0
     """Total virtual time of all runs, in seconds."""
-    tenures: int = 0
-    """Number of times that a member became host."""
+    host_sessions: int = 0
+    """Number of times that a member became host. Each one but the first in a run is a host migration."""
     committed: int = 0
     """Number of committed log entries, including the library's internal entries."""
-    happened: Counter[str] = field(default_factory=Counter)
-    """How often each fault and event occurred, such as crashes, partitions, elections, snapshots and joins."""
+    counts: Counter[str] = field(default_factory=Counter)
+    """How often each fault and event occurred. The keys include each `FaultKind.value` and event class name."""
     matches: int = 0
     """Number of matches that started, for a `Game`. If there were none, `simulate` issues a warning."""
 
@@ -49,16 +55,22 @@ class Report:
         """Add the statistics of one run to the report."""
         self.runs += 1
         self.simulated_s += outcome.simulated_s
-        self.tenures += outcome.tenures
+        self.host_sessions += outcome.tenures
         self.committed += outcome.committed
-        self.happened += outcome.happened
+        self.counts += outcome.happened
 
     def __str__(self) -> str:
-        faults = ", ".join(f"{what} {number}" for what, number in sorted(self.happened.items()))
-        return (
-            f"{self.runs} runs passed, {self.simulated_s:.0f} simulated seconds, {self.tenures} host "
-            f"sessions, {self.committed} entries; {faults}"
-        )
+        counts = self.counts
+        faults = ", ".join(f"{kind.name} {counts[kind.value]}" for kind in FaultKind if counts[kind.value])
+        lines = [
+            f"{self.runs} run{'' if self.runs == 1 else 's'} passed, {self.simulated_s:.0f} simulated seconds",
+            *([f"  matches started: {self.matches}"] if self.matches else []),
+            f"  host migrations: {self.host_sessions - self.runs}",
+            f"  log entries committed: {self.committed}",
+            f"  datagrams: {counts['lost']} lost, {counts['doubled']} duplicated, {counts['late']} reordered",
+            f"  faults injected (see FaultKind): {faults or 'none'}",
+        ]
+        return "\n".join(lines)
 
 
 def simulate(
@@ -119,14 +131,14 @@ def simulate(
         settings: The members' settings, as for `open_member`.
         faults: The faults to inject. If None, each seed gets its own random configuration.
         trace: A function, such as `print`, that is called with one line of text for each event in the simulation.
+            For a `Game`, it shows the players' moves instead of the Raft state. The wording may change.
 
     Returns:
         Statistics about the faults and events that occurred in the runs.
 
     Raises:
         Violation: The library or the application broke a guarantee. The message contains the seed, the last trace
-            lines, and a line of code that replays the run. In that code, `settings` and `faults` are placeholders
-            for the values that you passed.
+            lines, and code that replays the run when you paste it in place of your call.
 
     Example:
         >>> import failover.testing
@@ -166,16 +178,16 @@ def simulate(
             trace=trace,
         )
         try:
-            with room.seeded(seed) if room else nullcontext():
+            with room.seeded(seed, trial.simulation.trace) if room else nullcontext():
                 return trial.run()
         except Exception as error:
-            options: dict[str, object] = {"serve": serve, "play": play, "lobby": lobby, "check": check}
-            options["witness"] = witness or None
-            options["settings"] = settings and _Named("settings")
-            options["faults"] = faults and _Named("faults")
-            replay = _replay(machine, seed, seconds, members, **options)
+            code = {"machine": machine, "serve": serve, "play": play, "lobby": lobby, "check": check}
+            values = {"witness": witness or None, "settings": settings, "faults": faults, "members": members}
+            caller = sys._getframe(2)  # the frames in between are `run` and `simulate`
+            replay = replay_code(caller, code, values | {"seconds": seconds, "seeds": [seed]})
             last = "\n".join(list(trial.simulation.last_lines)[-LINES_SHOWN:])
-            text = f"seed {seed}: {error}\n\nlast events:\n{last}\n\nreplay it:\n{replay}"
+            text = f"seed {seed}: {_explain(error)}\n\nlast events (simulated seconds):\n{last}\n\n"
+            text += f"to replay this run with a full trace, replace your call with:\n{replay}"
             raise Violation(text) from error
 
     report = Report()
@@ -197,23 +209,11 @@ def simulate(
     return report
 
 
-def _replay(machine: object, seed: int, seconds: float, members: int, **options: object) -> str:
-    """Return a line of code that replays one seed with tracing enabled."""
-    given = [f"{name}={_name(value)}" for name, value in options.items() if value is not None]
-    arguments = [_name(machine), *given, f"members={members}", f"seconds={seconds:g}", f"seeds=[{seed}]"]
-    return f"failover.testing.simulate({', '.join(arguments)}, trace=print)"
-
-
-@dataclass(frozen=True, slots=True)
-class _Named:
-    """A placeholder that prints as a variable name.
-
-    When a run fails, the error message includes code that replays the run. That code shows some arguments as
-    placeholders instead of values.
-    """
-
-    __name__: str
-
-
-def _name(value: object) -> str:
-    return str(getattr(value, "__name__", repr(value)))
+def _explain(error: Exception) -> str:
+    """Describe why a run failed. A bare `assert` in `check` has no message, so show its source line."""
+    if isinstance(error, Violation):
+        return str(error)
+    at = traceback.extract_tb(error.__traceback__)[-1]
+    return (
+        f"{at.name} raised {type(error).__name__} at {Path(at.filename).name}:{at.lineno}: {str(error) or at.line}"
+    )

@@ -27,10 +27,10 @@ class SimulatedLan:
         """Return a function that opens a simulated mDNS endpoint on `computer`.
 
         A simulated member calls that function instead of opening real mDNS sockets (see
-        `Surroundings.open_board`).
+        `Surroundings.open_mdns`).
         """
 
-        def open_board(bind: str, entropy: Callable[[int], bytes]) -> SimulatedBoard:
+        def open_mdns(bind: str, entropy: Callable[[int], bytes]) -> SimulatedBoard:
             board = SimulatedBoard(self, computer)
             self.boards.append(board)
             for other in self.boards:
@@ -38,7 +38,7 @@ class SimulatedLan:
                     self.carry(other, board)
             return board
 
-        return open_board
+        return open_mdns
 
     def carry(self, sender: SimulatedBoard, reader: SimulatedBoard) -> None:
         """Deliver the sender's current record to the reader, unless their link is cut."""

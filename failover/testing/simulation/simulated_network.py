@@ -17,6 +17,7 @@ from failover.net.addresses import Address
 from failover.net.datagram import RELAYING_SIZE_MAX
 from failover.net.diagnostics.faulty_link import AccessLink, Direction
 from failover.net.link_profiles import find_profile
+from failover.node.runtime.aliases import renamed_fields
 from failover.testing.checkers import Violation
 from failover.testing.simulation.virtual_time import Action, VirtualTime
 
@@ -25,19 +26,20 @@ RECEIVE_BUFFER = 2_000
 PORT = 50_000
 
 
+@renamed_fields(late="reordering", late_s="reordering_s", double="duplication")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
     """The latency, packet loss, duplication and reordering of a simulated network link."""
 
     delay_s: tuple[float, float] = (0.0001, 0.001)
     """Minimum and maximum one-way latency of a datagram, in seconds."""
-    late: float = 0.0
-    """The probability that a datagram is delayed by up to `late_s` more, so that later datagrams overtake it."""
-    late_s: float = 0.2
-    """Maximum extra delay of a late datagram, in seconds."""
+    reordering: float = 0.0
+    """The probability that a datagram is delayed by up to `reordering_s` more, so that others overtake it."""
+    reordering_s: float = 0.2
+    """Maximum extra delay of a reordered datagram, in seconds."""
     loss: float = 0.0
     """The probability that a datagram is lost."""
-    double: float = 0.0
+    duplication: float = 0.0
     """The probability that a datagram is delivered twice."""
     profile: str = ""
     """The name of a type of network to imitate, such as "office" or "hotspot", or "" for none.
@@ -107,7 +109,7 @@ class Network:
         link = self.slow.get(route, self.link) if self.slow else self.link
         random = self._rng.random
         copies = 1
-        if link.double and random() < link.double:
+        if link.duplication and random() < link.duplication:
             self._happened["doubled"] += 1
             copies = 2
         for _ in range(copies):
@@ -116,9 +118,9 @@ class Network:
                 continue
             low, high = link.delay_s
             delay = low + (high - low) * random()
-            if link.late and random() < link.late:
+            if link.reordering and random() < link.reordering:
                 self._happened["late"] += 1
-                delay += link.late_s * random()
+                delay += link.reordering_s * random()
             self.carried += 1
             deliver: Action = partial(self._arrive, data, sender.public_address, target)
             if link.profile:

@@ -46,6 +46,16 @@ handshake. If it believes that the peer has failed, it waits up to 30 s.
 CONVERGENCE_LIMIT_S = 60.0
 RETRY_DELAY_S = 0.2
 DIGEST_EVERY = 16
+PERMANENT_FAULTS = {
+    "off": "is powered off",
+    "cut off": "is disconnected",
+    "mute": "cannot send",
+    "deaf": "cannot receive",
+    "disk full": "has a full disk",
+    "disk hangs": "has a stalled disk",
+    "well": "gets no new faults",
+}
+"""What can happen to a member outside the healthy quorum: its key in `Report.counts`, and its trace text."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,7 +150,9 @@ class ClusterTrial:
             FaultSchedule(world, self._seed, self.faults, world.time.now + self._fault_phase_s)
             world.run(self._fault_phase_s)
             healthy = self._make_healthy()
-            elected_s = world.run_until(lambda: self._has_host(healthy), ELECTION_LIMIT_S)
+            elected_s = world.run_until(
+                lambda: self._has_host(healthy), ELECTION_LIMIT_S, "after the faults ended, no host was elected"
+            )
             agreed_s = self._agree(healthy)
             if self._settle is not None:
                 self._settle(world)
@@ -165,9 +177,11 @@ class ClusterTrial:
         world, faults = self.simulation, self.faults
         rng = random.Random(f"stack disks {self._seed}")
         for _ in range(self.members):
-            world.add_computer(has_file=rng.random() < faults.files, disk_s=faults.disk_s)
+            world.add_computer(has_file=rng.random() < faults.sqlite_fraction, disk_s=faults.disk_s)
         if self._has_witness:
-            world.add_computer(has_file=rng.random() < faults.files, disk_s=faults.disk_s, is_witness=True)
+            world.add_computer(
+                has_file=rng.random() < faults.sqlite_fraction, disk_s=faults.disk_s, is_witness=True
+            )
             world.happened["witnessed"] += 1
         world.network.link = Link()
         world.create_cluster()
@@ -189,6 +203,7 @@ class ClusterTrial:
         world.network.slow.clear()
         world.network.link = Link()
         healthy = self._choose()
+        world.trace(f"the faults end for {', '.join(sorted(map(str, healthy)))}")
         for computer in world.computers:
             computer.disk.is_full, computer.disk.stalled_until = False, 0.0
             if computer in healthy:
@@ -204,8 +219,9 @@ class ClusterTrial:
     def _add_permanent_fault(self, computer: Computer) -> None:
         world = self.simulation
         others = [other.number for other in world.computers if other is not computer]
-        sickness = world.rng.choice(("off", "cut off", "mute", "deaf", "disk full", "disk hangs", "well"))
+        sickness = world.rng.choice(tuple(PERMANENT_FAULTS))
         world.happened[f"sick: {sickness}"] += 1
+        world.trace(f"{computer} {PERMANENT_FAULTS[sickness]} for the rest of the run")
         match sickness:
             case "off":
                 computer.crash(silently=True)
@@ -285,7 +301,9 @@ class ClusterTrial:
                 computer.process in answered and applied(computer) >= goal for computer in present
             )
 
-        took_s = world.run_until(is_done, CONVERGENCE_LIMIT_S)
+        took_s = world.run_until(
+            is_done, CONVERGENCE_LIMIT_S, "after the faults ended, the members did not reach the same state"
+        )
         present = reachable_members(healthy)
         world.happened["lost touch"] += any(
             not computer.is_gone and computer not in present for computer in healthy

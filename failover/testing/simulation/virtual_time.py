@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from failover.testing.checkers import NoProgress, Violation
 
+TIMED_OUT = "the awaited condition did not become true"
 EVENTS_AT_ONE_TIME_MAX = 20_000
 """Maximum number of events at one instant. More than this indicates a busy loop."""
 
@@ -42,18 +43,17 @@ class VirtualTime:
             self._step()
         self.now = max(self.now, end)  # a nested call may have run past the end
 
-    def run_until(self, condition: Callable[[], bool], limit_s: float) -> float:
+    def run_until(self, condition: Callable[[], bool], limit_s: float, problem: str = TIMED_OUT) -> float:
         """Process events until `condition` is true, and return the elapsed simulated seconds.
 
         Raises:
             NoProgress: The condition did not become true within `limit_s` seconds.
+                The message begins with `problem`.
         """
         began = self.now
         while not condition():
             if not self._queue or self._queue[0][0] > began + limit_s:
-                raise NoProgress(
-                    f"the awaited condition did not become true within {limit_s:g} s of simulated time"
-                )
+                raise NoProgress(f"{problem} within {limit_s:g} s of simulated time")
             self._step()
         return self.now - began
 

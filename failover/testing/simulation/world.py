@@ -35,6 +35,8 @@ class Program:
     serve: Serve | None
     play: Play | None
     settings: Settings
+    traces_raft: bool = True
+    """Whether the trace shows each change of a member's Raft role, term and log."""
 
 
 class World:
@@ -78,6 +80,8 @@ class World:
         self.running: dict[MemberId, Any] = {}
         """The latest process of each member, paired with that process's components."""
         self.last_lines: deque[str] = deque(maxlen=TRACE_KEPT)
+        self.last_error = ""
+        """Describes the latest exception that stopped a member or its server function, to explain a stall."""
         self.is_interrupted: Callable[[], bool] = lambda: False
         """Returns True once Ctrl+C has been pressed."""
         self.is_checking = False

@@ -66,7 +66,7 @@ class Level:
     name: str
     stormy_s: float
     """Default length of the fault phase."""
-    strokes: tuple[str, ...]
+    kinds: tuple[str, ...]
     """Names of the faults that the simulator can schedule."""
     must_occur: tuple[str, ...]
     """Counters that must be nonzero after `seeds_to_occur` runs; otherwise the runs have tested too little."""
@@ -89,10 +89,10 @@ def core_plan(seed: int, variation: Variation) -> Plan:
         disk_s=quiet.disk_s if "disk" in calm else faults.disk_s,
         clock_rates=quiet.clock_rates if "clocks" in calm else faults.clock_rates,
     )
-    strokes = {stroke: weight for stroke, weight in plan.strokes.items() if stroke not in variation.without}
+    kinds = {kind: weight for kind, weight in plan.kinds.items() if kind not in variation.without}
     if variation.members is not None:
         plan = replace(plan, voters=min(plan.voters, variation.members), learners=0)
-    return replace(plan, faults=faults, strokes=strokes)
+    return replace(plan, faults=faults, kinds=kinds)
 
 
 def core_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
@@ -110,14 +110,14 @@ def varied(faults: StackFaults, variation: Variation) -> StackFaults:
     link = replace(
         faults.link,
         loss=quiet.loss if "loss" in calm else faults.link.loss,
-        double=quiet.double if "double" in calm else faults.link.double,
-        late=quiet.late if "late" in calm else faults.link.late,
+        duplication=quiet.duplication if "double" in calm else faults.link.duplication,
+        reordering=quiet.reordering if "late" in calm else faults.link.reordering,
     )
     return replace(
-        faults.without(*(stroke for stroke in FaultKind if stroke.value in variation.without)),
+        faults.without(*(kind for kind in FaultKind if kind.value in variation.without)),
         link=link,
         disk_s=None if "disk" in calm else faults.disk_s,
-        files=0.0 if "disk" in calm else faults.files,
+        sqlite_fraction=0.0 if "disk" in calm else faults.sqlite_fraction,
         clock_rates=(1.0,) if "clocks" in calm else faults.clock_rates,
     )
 
@@ -134,15 +134,15 @@ def stack_members(seed: int) -> int:
 SURVIVOR_STORMY_S = 12.0
 SURVIVOR_FAULTS = frozenset(
     FaultKind[name]
-    for name in ("CRASH", "CRASH_HOST", "CRASH_SOON", "CRASH_ALL", "RESTART", "REPLAY_EXIT_NOTICE", "HEAL")
+    for name in ("CRASH", "CRASH_HOST", "CRASH_IN_STEP", "CRASH_ALL", "RESTART", "REPLAY_EXIT_NOTICE", "HEAL")
 )
 """The faults in every survivor run. Each of the other faults is in a quarter of the runs."""
 
 
 def survivor_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
     rng = random.Random(f"survivor {seed}")
-    strokes = SURVIVOR_FAULTS | {kind for kind in FaultKind if rng.random() < 0.25}
-    faults = replace(StackFaults.draw(seed), strokes=strokes, every_s=rng.choice((0.2, 0.5, 1.0)))
+    kinds = SURVIVOR_FAULTS | {kind for kind in FaultKind if rng.random() < 0.25}
+    faults = replace(StackFaults.draw(seed), kinds=kinds, every_s=rng.choice((0.2, 0.5, 1.0)))
     return ClusterTrial(
         seed,
         faults=varied(faults, variation),
@@ -179,9 +179,9 @@ LEVELS = {
     "stack": Level(
         "stack",
         STACK_STORMY_S,
-        tuple(stroke.value for stroke in FaultKind),
+        tuple(kind.value for kind in FaultKind),
         (
-            *(stroke.value for stroke in FaultKind), "restarted", "crashed in a step", "crashed while writing",
+            *(kind.value for kind in FaultKind), "restarted", "crashed in a step", "crashed while writing",
             "crashed in a job of the disk", "disk full", "elected", "membership changed", "snapshot sent",
             "restored from a snapshot", "joining", "left", "removed", "lost", "doubled", "late", "BecomeHost",
             "HostChanged", "MemberJoined", "MemberLeft", "QuorumLost", "QuorumRegained", "Stopped",
@@ -194,7 +194,7 @@ LEVELS = {
     "survivor": Level(
         "survivor",
         SURVIVOR_STORMY_S,
-        tuple(stroke.value for stroke in FaultKind),
+        tuple(kind.value for kind in FaultKind),
         (*sorted(kind.value for kind in SURVIVOR_FAULTS), "continued alone", "restarted", "QuorumLost", "late"),
         60,
         survivor_trial,

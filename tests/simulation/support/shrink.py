@@ -22,15 +22,15 @@ def smaller(level: str, seed: int, variation: Variation) -> Iterator[Variation]:
     members = variation.members or LEVELS[level].members(seed)
     for fewer in range(1, members):
         yield replace(variation, members=fewer)
-    strokes = [stroke for stroke in LEVELS[level].strokes if stroke not in variation.without]
-    half = len(strokes) // 2
-    for some in (strokes[:half], strokes[half:]) if half > 1 else ():
+    kinds = [kind for kind in LEVELS[level].kinds if kind not in variation.without]
+    half = len(kinds) // 2
+    for some in (kinds[:half], kinds[half:]) if half > 1 else ():
         yield replace(variation, without=variation.without | frozenset(some))
     for calm in CALM:
         if calm not in variation.calm:
             yield replace(variation, calm=variation.calm | {calm})
-    for stroke in strokes:
-        yield replace(variation, without=variation.without | {stroke})
+    for kind in kinds:
+        yield replace(variation, without=variation.without | {kind})
 
 
 def shrink(

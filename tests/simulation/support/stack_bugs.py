@@ -128,18 +128,18 @@ def host_does_not_check_its_lease(patch: pytest.MonkeyPatch) -> None:
 
 PAUSES = Faults(
     every_s=0.3,
-    strokes=frozenset(
+    kinds=frozenset(
         {FaultKind.PAUSE_HOST, FaultKind.HEAL, FaultKind.CRASH, FaultKind.RESTART, FaultKind.CUT_HOST}
     ),
 )
-ALL_CRASH = Faults(every_s=0.5, strokes=frozenset({FaultKind.CRASH_ALL}))
+ALL_CRASH = Faults(every_s=0.5, kinds=frozenset({FaultKind.CRASH_ALL}))
 """Crashes all computers at once; each restarts within a second."""
 
 PAIR = {
     "members": 2,
     "witness": False,
     "survivor_continues": True,
-    "faults": Faults(every_s=0.4, strokes=frozenset({FaultKind.CUT_HOST, FaultKind.HEAL}), files=0.0),
+    "faults": Faults(every_s=0.4, kinds=frozenset({FaultKind.CUT_HOST, FaultKind.HEAL}), sqlite_fraction=0.0),
 }
 STACK_BUGS = (
     Bug(silence_counts_as_an_exit, STACK, 0, PAIR),

@@ -10,5 +10,5 @@ from tests.unit.support.memory_lan import MemoryLan
 def lan(monkeypatch):
     """Patch `Surroundings` so that the members that `World` opens use an in-memory LAN."""
     lan, original = MemoryLan(), failover.Surroundings
-    monkeypatch.setattr(failover, "Surroundings", lambda **given: original(open_rendezvous=lan.open, **given))
+    monkeypatch.setattr(failover, "Surroundings", lambda **given: original(open_lan_sockets=lan.open, **given))
     return lan

@@ -258,7 +258,7 @@ async def test_a_lone_host_resumes_immediately_after_system_sleep(world):
     surroundings = failover.Surroundings(
         clock=lambda: trio.current_time() + slept_s,
         unix_time=lambda: virtual_wall_clock() + slept_s,
-        tends_garbage=False,
+        freeze_gc=False,
     )
     alone = failover.open_member(
         Ledger(), found=True, serve=serve, surroundings=surroundings, transport=world.air.transport()

@@ -31,7 +31,7 @@ class Relay:
 
 def options(transport, **others):
     surroundings = failover.Surroundings(
-        clock=trio.current_time, unix_time=virtual_wall_clock, look_at_computer=idle_computer
+        clock=trio.current_time, unix_time=virtual_wall_clock, sample_system=idle_computer
     )
     return {"transport": transport, "surroundings": surroundings, **others}
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -55,6 +57,11 @@ def missing(before: Any, now: Any, where: str) -> Iterator[str]:
 def test_the_api_of_every_release_is_still_available(release):
     before = json.loads(release.read_text(encoding="utf-8"))
     assert len(before["names"]["failover"]) >= 80
+    for package, names in before["names"].items():
+        for name, described in names.items():
+            # A signature shows only the new name of a field. test_aliases.py checks the old keywords.
+            for old, new in getattr(getattr(import_module(package), name, None), "_renamed_fields", {}).items():
+                described[""] = re.sub(rf"\b{old}=", f"{new}=", described[""])
     assert list(missing(before, public_api(), "")) == []
 
 

@@ -80,7 +80,7 @@ PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # file system of a storage file are properties of the real file, and are salted so that they do not identify the
 # computer. The command supervisor and the watchdog are separate processes that run without the rest of the
 # library. Saved rooms get random file names, and expire by their files' modification times.
-# `ctx.random` inherits the methods of `random.Random`, but draws its numbers from `Chance`.
+# `ctx.random` inherits the methods of `random.Random`, but draws its numbers from `DeterministicRandom`.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"

@@ -41,7 +41,7 @@ async def test_a_kick_a_pause_a_split_and_a_rejoin_log_no_warning(party, caplog,
 
 
 async def test_the_program_around_a_room_keeps_its_warnings(party, caplog):
-    surroundings = virtual_surroundings(open_rendezvous=party.lan.open)
+    surroundings = virtual_surroundings(open_lan_sockets=party.lan.open)
     async with open_room(Diary, transport=party.air.transport(), surroundings=surroundings):
         log_as("divergence", "the states differ")
     assert warnings(caplog) == ["the states differ"]

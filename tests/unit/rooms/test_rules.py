@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover import Chance, UsageError
+from failover import DeterministicRandom, UsageError
 from failover.rooms import Game, InvalidMove, LocalRoom, move, timer
 from failover.rooms.conversion import encode
 from failover.rooms.game import RoomRandom
@@ -348,7 +348,7 @@ def test_sending_a_method_without_the_decorator_is_explained():
 
 
 def test_the_generator_keeps_its_numbers_and_has_every_method_of_random():
-    old, new = Chance("seed"), RoomRandom("seed")
+    old, new = DeterministicRandom("seed"), RoomRandom("seed")
     for name, arguments in {"random": (), "randint": (1, 6), "choice": ("abc",), "sample": (range(9), 3)}.items():
         assert getattr(new, name)(*arguments) == getattr(old, name)(*arguments)
     assert LocalRoom(Diary, NAMES, seed=1).state.secrets == [69, 80, 22], "the result under 0.2.0"

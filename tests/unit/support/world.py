@@ -202,8 +202,8 @@ def virtual_surroundings(**replaced: Any) -> failover.Surroundings:
         "clock": trio.current_time,
         "unix_time": virtual_wall_clock,
         "entropy": random.randbytes,  # seeded by tests/conftest.py
-        "tends_garbage": False,
-        "look_at_computer": idle_computer,
+        "freeze_gc": False,
+        "sample_system": idle_computer,
         "open_writer": open_inline_writer,
     }
     return failover.Surroundings(**virtual | replaced)

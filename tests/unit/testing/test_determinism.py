@@ -28,7 +28,7 @@ def test_a_deterministic_state_machine_passes_and_the_report_summarizes_the_run(
     report = check_deterministic(faulty_machines.Words, WORDS)
     assert report.commands == 70
     assert report.restores == 7 + 6 + 2, "after 1, 2, 4, ..., 64, and at the end"
-    assert report.pieces > 100
+    assert report.chunks > 100
     assert str(report).startswith("70 commands matched in two processes; 15 snapshots restored, ")
 
 
@@ -99,7 +99,7 @@ def test_a_worker_reports_invalid_return_values_and_snapshot_errors():
 @pytest.mark.slow
 def test_slow_snapshot_chunks_are_reported_but_do_not_fail_the_check():
     report = check_deterministic(faulty_machines.Slow, WORDS[:3])
-    assert report.slowest_piece_ms > 45
+    assert report.slowest_chunk_ms > 45
     assert str(report).endswith("ms (recommended maximum: 5 ms)")
 
 

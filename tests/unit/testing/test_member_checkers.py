@@ -116,7 +116,7 @@ def test_equal_logs_give_equal_states():
     checker.is_at(ADA, LogIndex(3), b"x")
     checker.is_at(BEN, LogIndex(3), b"x")
     checker.is_at(BEN, LogIndex(4), b"y")
-    with pytest.raises(Violation, match="at index 4 differs"):
+    with pytest.raises(Violation, match="after log entry 4 differs"):
         checker.is_at(ADA, LogIndex(4), b"z")
 
 

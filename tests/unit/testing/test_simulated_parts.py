@@ -81,8 +81,8 @@ def test_a_datagram_arrives_after_its_delay_with_its_senders_address():
 
 def test_datagrams_are_lost_duplicated_and_delayed_as_configured():
     assert Ends(loss=1.0).send() == []
-    assert len(Ends(double=1.0).send()) == 2
-    ends = Ends(late=0.5, late_s=5.0)
+    assert len(Ends(duplication=1.0).send()) == 2
+    ends = Ends(reordering=0.5, reordering_s=5.0)
     for number in range(100):
         ends.ada.send(b"%d" % number, ends.ben.address)
     ends.time.run(10.0)

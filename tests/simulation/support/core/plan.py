@@ -73,7 +73,7 @@ class Plan:
     propose_s: float
     """The mean time between two proposals by the host, in seconds."""
     kind: str = "ordinary"
-    strokes: Mapping[str, float] = field(default_factory=lambda: FAULT_WEIGHTS)
+    kinds: Mapping[str, float] = field(default_factory=lambda: FAULT_WEIGHTS)
     """The kinds of fault to inject, with their relative frequencies."""
     read_s: float = 0.05
     """The mean time between two reads, in seconds. Each read goes to every member that believes it is the
@@ -178,9 +178,9 @@ class Plan:
         )
         # The scenario needs four leaders in a row. Growing promises would leave time for too few elections.
         timing = replace(WIRED, batch_bytes=1, window_messages=1, stagger_s=0.003, promise_max_s=0.1)
-        strokes = {"reach one and crash": 3, "crash host": 2, "restart all": 3, "heal": 1, "resign": 2}
+        kinds = {"reach one and crash": 3, "crash host": 2, "restart all": 3, "heal": 1, "resign": 2}
         voters = dice.choice((5, 5, 3))
-        return cls(voters, 0, timing, faults, calm_s=0.12, propose_s=0.02, kind="half sent", strokes=strokes)
+        return cls(voters, 0, timing, faults, calm_s=0.12, propose_s=0.02, kind="half sent", kinds=kinds)
 
     @classmethod
     def _duel(cls, dice: random.Random) -> Plan:
@@ -189,9 +189,9 @@ class Plan:
             delay_s=(0.0005, 0.02), late=0.1, late_s=0.2, double=0.1, disk_s=(0.0, 0.01), crash_after_vote=0.4
         )
         timing = replace(WIRED, stagger_s=0.0002, promise_ceiling_first_s=0.075)
-        strokes = {"crash host": 4, "cut host": 2, "partition": 2, "heal": 4, "restart all": 4, "resign": 2}
+        kinds = {"crash host": 4, "cut host": 2, "partition": 2, "heal": 4, "restart all": 4, "resign": 2}
         voters = dice.choice((3, 4, 5))
-        return cls(voters, 0, timing, faults, calm_s=0.25, propose_s=0.05, kind="duel", strokes=strokes)
+        return cls(voters, 0, timing, faults, calm_s=0.25, propose_s=0.05, kind="duel", kinds=kinds)
 
     @classmethod
     def _slow_answers(cls, dice: random.Random) -> Plan:
@@ -204,9 +204,9 @@ class Plan:
             disk_s=(0.0, 0.0005),
             clock_rates=(0.91, 1.09),
         )
-        strokes = {"cut host": 6, "heal": 3, "pause host": 1, "crash host": 1, "restart all": 2}
+        kinds = {"cut host": 6, "heal": 3, "pause host": 1, "crash host": 1, "restart all": 2}
         voters = dice.choice((3, 3, 5))
-        return cls(voters, 0, NO_DELAY, faults, calm_s=0.5, propose_s=0.3, kind="slow answers", strokes=strokes)
+        return cls(voters, 0, NO_DELAY, faults, calm_s=0.5, propose_s=0.3, kind="slow answers", kinds=kinds)
 
     @classmethod
     def _relay(cls, dice: random.Random) -> Plan:
@@ -222,11 +222,11 @@ class Plan:
             unwind_s=(0.0, 0.5),
             clock_rates=(0.91, 1.09),
         )
-        strokes = {"hand over": 10, "cut host": 1, "cut one link": 2, "heal": 2, "restart behind host": 0.5,
+        kinds = {"hand over": 10, "cut host": 1, "cut one link": 2, "heal": 2, "restart behind host": 0.5,
                    "pause": 1, "crash": 1, "restart all": 2, "change membership": 1}  # fmt: skip
         timing = NO_DELAY if dice.random() < 0.6 else WIRED
         voters = dice.choice((3, 4, 5))
-        return cls(voters, 0, timing, faults, calm_s=0.15, propose_s=0.02, kind="relay", strokes=strokes)
+        return cls(voters, 0, timing, faults, calm_s=0.15, propose_s=0.02, kind="relay", kinds=kinds)
 
     @classmethod
     def _notices(cls, dice: random.Random) -> Plan:
@@ -245,9 +245,9 @@ class Plan:
             clock_rates=(0.91, 1.09),
             watchdogs=0.7,
         )
-        strokes = {"crash host": 5, "restart all": 5, "replay notice": 4, "forge notice": 1, "resign": 2,
+        kinds = {"crash host": 5, "restart all": 5, "replay notice": 4, "forge notice": 1, "resign": 2,
                    "cut host": 1, "pause host": 1, "heal": 3, "hand over": 1, "change membership": 1}  # fmt: skip
         timing = dice.choice((NO_DELAY, Timing()))
         return cls(
-            dice.choice((3, 4, 5)), 0, timing, faults, calm_s=0.2, propose_s=0.05, kind="notices", strokes=strokes
+            dice.choice((3, 4, 5)), 0, timing, faults, calm_s=0.2, propose_s=0.05, kind="notices", kinds=kinds
         )

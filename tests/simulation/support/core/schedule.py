@@ -27,8 +27,8 @@ class Schedule:
         self._witness_dice = random.Random(f"witnesses {seed}")
         self._ends = ends
         self._proposed = 0
-        self._weights = tuple(plan.strokes.values())
-        self._actions = [getattr(self, f"_{stroke.replace(' ', '_')}") for stroke in plan.strokes]
+        self._weights = tuple(plan.kinds.values())
+        self._actions = [getattr(self, f"_{kind.replace(' ', '_')}") for kind in plan.kinds]
         self._plan_next(self._strike, plan.calm_s)
         self._plan_next(self._propose, plan.propose_s)
         self._plan_next(self._read, plan.read_s)

@@ -67,7 +67,7 @@ class Party:
         async def run(task_status):
             network = {
                 "transport": laptop.transport,
-                "surroundings": virtual_surroundings(open_rendezvous=open_lan),
+                "surroundings": virtual_surroundings(open_lan_sockets=open_lan),
             }
             async with open_room(game, code, name=name, **network, **options) as laptop.room:
                 task_status.started()
@@ -92,7 +92,7 @@ class Party:
         return laptops
 
     async def titles(self, game):
-        surroundings = virtual_surroundings(open_rendezvous=self.lan.open)
+        surroundings = virtual_surroundings(open_lan_sockets=self.lan.open)
         return [
             each.title for each in await failover.listed_games(application_id=game.id, surroundings=surroundings)
         ]
