@@ -37,7 +37,7 @@ OLD_PARAMETERS = {"open_member.found", "start_member.found"}
 INTERNALS = {
     "Request": {"answered", "check_unanswered", "caller", "mark"},
     "DictionaryView": {"hub", "tree"},
-    "FaultKind": {"CRASH_SOON", "LATE_ANSWERS", "MOVE", "RETURN_ELSEWHERE"},
+    "FaultKind": {"CRASH_SOON", "MOVE", "RETURN_ELSEWHERE"},
     "QueueView": {"hub"},
     "Status": {"trouble"},
 }

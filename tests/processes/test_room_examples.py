@@ -208,7 +208,17 @@ def samples(*names):
             yield pytest.param(*sample, id=f"{name}-{number}")
 
 
-GUIDES = ("asyncio", "bots", "joining", "lobby-and-events", "real-time", "saved-games", "testing", "updating")
+GUIDES = (
+    "asyncio",
+    "bots",
+    "host-migration",
+    "joining",
+    "lobby-and-events",
+    "real-time",
+    "saved-games",
+    "testing",
+    "updating",
+)
 
 
 @pytest.mark.parametrize(("program", "output"), list(samples(*GUIDES)))

@@ -92,7 +92,6 @@ class FaultKind(Enum):
 
     # Names from earlier releases.
     CRASH_SOON = CRASH_IN_STEP
-    LATE_ANSWERS = STALE_MESSAGES
     MOVE = CHANGE_ADDRESS
     RETURN_ELSEWHERE = RESTART_AT_NEW_ADDRESS
 

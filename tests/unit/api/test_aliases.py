@@ -79,7 +79,6 @@ def test_an_old_field_name_is_writable_only_if_the_new_one_is():
     ("old", "new", "value"),
     [
         ("CRASH_SOON", "CRASH_IN_STEP", "crash soon"),
-        ("LATE_ANSWERS", "STALE_MESSAGES", "late answers"),
         ("MOVE", "CHANGE_ADDRESS", "move"),
         ("RETURN_ELSEWHERE", "RESTART_AT_NEW_ADDRESS", "return elsewhere"),
     ],

@@ -33,6 +33,7 @@ SAMPLES = {
         "../README": 1,
         "rooms/asyncio": 1,
         "rooms/bots": 1,
+        "rooms/host-migration": 1,
         "rooms/joining": 1,
         "rooms/lobby-and-events": 3,
         "rooms/porting": 3,
