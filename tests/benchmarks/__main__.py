@@ -149,6 +149,9 @@ def main(
                 except ChildFailed as error:
                     failed = True
                     errors.print(f"{name} failed: {error}", style="red", markup=False)
+                except Exception:  # a broken benchmark must not discard the results of the others
+                    failed = True
+                    errors.print_exception()
     rows = comparison.medians(rows)
     rows += comparison.ratios(rows)
     if markdown:

@@ -183,8 +183,9 @@ def _calls(trio: Trio) -> dict[str, Callable[[], object]]:
         """Overwrite the last entry with one from a leader of a higher term."""
         term = Term(other.term + 1)
         log = other.log
-        if log.last_index == other.commit_index:
-            other.append(Entry(LogIndex(log.last_index + 1), log.last_term, COMMAND))
+        if (last := log.last_index) == other.commit_index:  # a committed entry cannot be overwritten
+            entries = (Entry(LogIndex(last + 1), other.term, COMMAND),)
+            other.receive(leader.me, AppendEntries(other.term, last, log.last_term, entries, last), trio.now)
         prev = LogIndex(log.last_index - 1)
         entry = Entry(log.last_index, term, COMMAND)
         at = log.term_at(prev)
@@ -212,7 +213,7 @@ def _calls(trio: Trio) -> dict[str, Callable[[], object]]:
         trio.round(leader)
 
     def election() -> None:
-        leader.lead(trio.now)
+        leader._become_leader(trio.now)
         trio.round(leader)
 
     return {

@@ -1,19 +1,24 @@
-"""Installs the project from each kind of source, outside the checkout, and runs the showcase from there."""
+"""Installs the project from each kind of source, outside the checkout, and runs two games from there."""
 
 from __future__ import annotations
 
+import json
 import os
+import re
 import subprocess
 import venv
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
+from urllib.parse import urljoin
+from urllib.request import urlopen
 
 from tests.__main__ import ROOT
 from tests.lowest import PIP_INSTALL, SHOWCASE
 
 
 def check_all() -> None:
-    """Raise `CalledProcessError` if a distribution is invalid, or fails to install or run."""
+    """Raise an exception if a distribution is invalid, or fails to install or run."""
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         tools = _environment(folder / "tools", "build", "twine")
@@ -26,6 +31,34 @@ def check_all() -> None:
             print(f"--- install from {name}", flush=True)
             programs = _environment(folder / name, f"failover[game] @ {url}")
             _run(programs / "demo-game", *SHOWCASE[1:], cwd=folder)
+            _play_as_a_guest(programs / "python", folder / name)
+
+
+def _play_as_a_guest(python: Path, folder: Path) -> None:
+    """Run the README's game with guests, download its page, and make a move as a phone would."""
+    (source,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    (folder / "guess.py").write_text(source.replace("    min_players,", "    guests = True\n    min_players,"))
+    environment = _without_checkout() | {"FAILOVER_ROOMS": str(folder / "rooms")}
+    pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    with subprocess.Popen((python, "-u", "guess.py", "Ada"), cwd=folder, env=environment, **pipes) as game:
+        url = next(found[0].decode() for line in game.stdout if (found := re.search(rb"http://\S+", line)))
+
+        def post(name: str, **fields: object) -> Any:
+            body = json.dumps({"token": "t" * 32, **fields}).encode()
+            return json.load(urlopen(urljoin(url, f"api/{name}"), body, timeout=30))
+
+        files = re.findall(r'(?:src|href)="([\w./-]+)"', urlopen(url, timeout=30).read().decode())
+        assert files and all(urlopen(urljoin(url, name), timeout=30).read() for name in [*files, "failover.js"])
+        post("join", code=url.rpartition("/")[2], name="Ben")
+        if post("poll", wait=False)["state"]["phase"] == "lobby":
+            post("call", number=1, type="ready")
+            while post("poll", wait=False)["state"]["phase"] == "lobby":
+                pass
+        reply = post("call", number=2, type="move", move="guess", match=1, arguments={"number": 0})
+        assert reply["value"] == "Higher.", reply
+        game.communicate()
+    assert game.returncode == 0
+    print("A guest has made a move.", flush=True)
 
 
 def _environment(folder: Path, *requirements: str) -> Path:
@@ -35,6 +68,9 @@ def _environment(folder: Path, *requirements: str) -> Path:
     return folder / "bin"
 
 
+def _without_checkout() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+
+
 def _run(*command: str | Path, cwd: Path) -> None:
-    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    subprocess.run(command, cwd=cwd, env=environment, check=True)
+    subprocess.run(command, cwd=cwd, env=_without_checkout(), check=True)
