@@ -15,6 +15,7 @@ from urllib.request import urlopen
 
 from tests.__main__ import ROOT
 from tests.lowest import PIP_INSTALL, SHOWCASE
+from tests.support.waiting import wait_for
 
 
 def check_all() -> None:
@@ -43,17 +44,15 @@ def _play_as_a_guest(python: Path, folder: Path) -> None:
     with subprocess.Popen((python, "-u", "guess.py", "Ada"), cwd=folder, env=environment, **pipes) as game:
         url = next(found[0].decode() for line in game.stdout if (found := re.search(rb"http://\S+", line)))
 
-        def post(name: str, **fields: object) -> Any:
+        def post(request: str, **fields: object) -> Any:
             body = json.dumps({"token": "t" * 32, **fields}).encode()
-            return json.load(urlopen(urljoin(url, f"api/{name}"), body, timeout=30))
+            return json.load(urlopen(urljoin(url, f"api/{request}"), body, timeout=30))
 
         files = re.findall(r'(?:src|href)="([\w./-]+)"', urlopen(url, timeout=30).read().decode())
         assert files and all(urlopen(urljoin(url, name), timeout=30).read() for name in [*files, "failover.js"])
         post("join", code=url.rpartition("/")[2], name="Ben")
-        if post("poll", wait=False)["state"]["phase"] == "lobby":
-            post("call", number=1, type="ready")
-            while post("poll", wait=False)["state"]["phase"] == "lobby":
-                pass
+        post("call", number=1, type="ready")  # in case the guest has joined before the match started
+        wait_for(lambda: post("poll", wait=False)["state"]["phase"] == "playing")
         reply = post("call", number=2, type="move", move="guess", match=1, arguments={"number": 0})
         assert reply["value"] == "Higher.", reply
         game.communicate()
