@@ -21,6 +21,7 @@ from failover.net.peers import Peers
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, CONTACTS_MAX, Contact, Ticket
 from failover.node.bootstrap.join_client import NOTE_CLUSTER
+from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.bootstrap.startup import StartupState
 from failover.node.discovery.dns_cache import DnsCache
 from failover.node.runtime.context import NodeContext
@@ -103,6 +104,12 @@ class PeerDirectory:
         date.
         """
         self._was_behind = False
+        self._readmitted_at = int(context.storage.get_note(NOTE_VOTES_FROM) or 0)
+        """A log index at or after this member's latest rejoin, or 0.
+
+        The state before that index can list this member, from its first admission, without listing the host.
+        """
+        self._was_rejoining = False
         self.names = names
         self.lan_addresses: Callable[[MemberId], Addresses] = lambda member: ()
         """A callback that returns the addresses that a given member has announced on the LAN."""
@@ -129,7 +136,8 @@ class PeerDirectory:
         The members and secrets are also saved to the storage, for use on the next start.
         """
         cluster_info = self._replica.cluster_info
-        is_replaying = cluster_info is None or self._id not in cluster_info.members
+        self._was_rejoining = self._replica.applied_index < self._readmitted_at
+        is_replaying = cluster_info is None or self._id not in cluster_info.members or self._was_rejoining
         is_behind = self._was_behind = self._is_behind()
         members = self._current_members(cluster_info, is_replaying=is_replaying)
         just_departed = self._departures.update(cluster_info, self._members_seen, members) if cluster_info else ()
@@ -357,7 +365,7 @@ class PeerDirectory:
             if warns_at != math.inf and self._loop.clock() >= warns_at:
                 warns_at = math.inf
                 self._log_if_no_response()
-            if self._departures.recent or self._was_behind:
+            if self._departures.recent or self._was_behind or self._was_rejoining:
                 # Update the network layer's member list, which can change without a new log entry. A departed
                 # member is dropped from the list after `REMOVAL_NOTICE_S` seconds. The list can also change when
                 # the log replay ends.

@@ -90,6 +90,33 @@ async def test_continue_alone_is_refused_while_a_host_exists_or_may_exist() -> N
             await player.close()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("snapshot_entries", [40, 20_000], ids=["snapshot", "log"])
+async def test_a_member_rejoins_through_a_history_that_lists_it_but_not_the_host(snapshot_entries) -> None:
+    """The first snapshot or batch of entries that the member receives ends before the host's admission."""
+    timing = failover.Timing(snapshot_entries=snapshot_entries, kept_entries=0, snapshot_replay_s=math.inf)
+    settings = failover.Settings(timing=timing)
+    async with trio.open_nursery() as nursery:
+        world, storage = World(nursery, Air()), MemoryStorage()
+        founder = await world.open(storage=storage, found=True, settings=settings)
+        for _ in range(40):
+            await founder.member.request(bytes(30_000))
+        other = await world.open(ticket=await founder.member.invite(), settings=settings)
+        await until(lambda: voters(founder) == 2)
+        await settled([founder, other])
+        await crash(founder)
+        await lost(other)
+        await other.member.continue_alone()
+        back = await world.open(storage=storage, settings=settings)
+        await until(lambda: back.events(Stopped))
+        await back.close()
+        again = await world.open(storage=storage, settings=settings)
+        await settled([again, other])
+        assert await again.member.request(b"back") == b"40"
+        for player in (again, other):
+            await player.close()
+
+
 async def test_a_returning_member_is_superseded_and_rejoins_with_the_same_id() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
