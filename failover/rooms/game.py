@@ -363,9 +363,9 @@ class Game(Generic[State]):
     all of it as `Room.lobby`. Seats change between matches, so refer to a player by `Player.id`.
     """
     event_type: ClassVar[Any] = Any
-    """The type of the values for `ctx.emit`, such as `Played | Drew | str`. Plain data needs no declaration."""
+    """The type of the values for `ctx.emit`, such as `Played | Drew | str`. The default allows any plain data."""
     live_type: ClassVar[Any] = Any
-    """The type of the values for `Room.publish`, such as a `Position`. Plain data needs no declaration."""
+    """The type of the values for `Room.publish`, such as a `Position`. The default allows any plain data."""
     guests: ClassVar[bool] = False
     """Whether people can join from a phone's browser, at `Room.url`. Each computer then opens a TCP port."""
     guest_page: ClassVar[str | PathLike[str] | None] = None

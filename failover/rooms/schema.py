@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import enum
 import functools
 import inspect
 import logging
@@ -96,9 +97,10 @@ class Message:
     """Converts events or live values. Unlike the state, each is sent whole, and decoded by its recipients."""
 
     def __init__(self, kind: type[Game[Any]], attribute: str, name: str, size_max: int) -> None:
-        self._converter = Converter(getattr(kind, attribute), name)
+        declared = _declared_type(kind, attribute)
+        self._converter = Converter(declared, name)
         self._name, self._size_max = name, size_max
-        self._hint = f"; set {kind.__name__}.{attribute}" if getattr(kind, attribute) is Any else ""
+        self._hint = f"; set {kind.__name__}.{attribute}" if declared is Any else ""
 
     def encode(self, value: object) -> bytes:
         """Check and encode a value. Raises Mismatch, which names the field."""
@@ -122,7 +124,8 @@ class Schema:
         self.game = kind()
         self._state_type = _state_type(kind)
         self.state = Converter(self._state_type, "state", is_legacy=is_legacy)
-        self.lobby = None if kind.lobby_type is None else Converter(kind.lobby_type, "lobby")
+        lobby_type = _declared_type(kind, "lobby_type")
+        self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
         self.event = Message(kind, "event_type", "event", PAYLOAD_MAX)
         self.live = Message(kind, "live_type", "live", LIVE_MAX)
         self._last: tuple[bytes, Plain] = b"", Plain(None)
@@ -261,6 +264,12 @@ def _state_type(kind: type[Game[Any]]) -> Any:
             if typing.get_origin(base) is Game and not isinstance(state := typing.get_args(base)[0], TypeVar):
                 return state
     return type_hints(kind.setup).get("return", Any)
+
+
+def _declared_type(kind: type[Game[Any]], attribute: str) -> Any:
+    """Return an attribute such as `event_type`, or its default if the game predates it and keeps a value there."""
+    declared = getattr(kind, attribute)
+    return getattr(Game, attribute) if isinstance(declared, str | int | enum.Enum) else declared
 
 
 def _new_lobby(kind: type[Game[Any]]) -> Any:

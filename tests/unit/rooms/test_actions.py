@@ -102,6 +102,14 @@ def test_simulate_needs_no_play_function():
     assert simulate(Nim, seeds=[1], seconds=20).matches > 1
 
 
+def test_a_game_whose_own_attributes_are_named_like_the_type_declarations_still_runs():
+    class Weather(Nim):
+        event_type, lobby_type, live_type = "storm", "casual", 3
+
+    room = LocalRoom(Weather, ["Ada", "Ben"])
+    assert (room.phase, room.lobby) == ("playing", None)
+
+
 class Older(Nim):
     """A game from before `Game.actions`, which has a helper with that name."""
 
