@@ -32,8 +32,15 @@ def service() -> Iterator[tuple[dict[str, str], Callable[[int, str], None]]]:
 
 
 @pytest.fixture(scope="module")
-def browser(require: Callable[[bool, str], None]) -> Iterator[Browser]:
-    """A browser window shared by all tests in a module."""
+def chromium(require: Callable[[bool, str], None]) -> Iterator[Browser]:
+    """A browser shared by all tests in a module."""
     require(shutil.which("chromedriver") is not None, "needs Debian's chromium and chromium-driver")
     with open_browser() as window:
         yield window
+
+
+@pytest.fixture
+def browser(chromium: Browser) -> Iterator[Browser]:
+    """A blank tab that is closed after the test, so that no page keeps running during the next one."""
+    yield chromium
+    chromium.reset()

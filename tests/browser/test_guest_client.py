@@ -31,12 +31,10 @@ room.on("event", (value) => events.push(value));
 
 
 @pytest.fixture
-def game(tmp_path, browser):
+def game(tmp_path):
     (tmp_path / "index.html").write_text('<!doctype html><script type="module" src="page.js"></script>')
     (tmp_path / "page.js").write_text(SCRIPT)
-    yield type("Own", (Parlor,), {"guest_page": tmp_path})
-    browser.open("about:blank")
-    browser.complaints()
+    return type("Own", (Parlor,), {"guest_page": tmp_path})
 
 
 def until(browser, condition):

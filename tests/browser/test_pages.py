@@ -15,7 +15,6 @@ SHOUT = "<img src=x onerror=\"document.title='broken'\"><b>bold</b>"
 def page(browser, service):
     """The second member's status page, opened with the token. The browser must log no errors."""
     urls, _ = service
-    browser.open("about:blank")
     browser.look_like(1280, 900)
     browser.open(f"{urls['ben']}/#token={TOKEN}")
     browser.until_text("#headline", "hosts")
@@ -70,7 +69,6 @@ def test_the_log_is_streamed_live_at_the_selected_level(page, service):
 
 def test_the_monitor_page_shows_all_members_and_can_stop_and_restart_one(browser, service):
     urls, _ = service
-    browser.open("about:blank")
     browser.look_like(1280, 900)
     browser.open(f"{urls['all']}/#token={TOKEN}")
     browser.until_text("#detail", "3 of 3 machines online")
@@ -89,15 +87,12 @@ def test_the_monitor_page_shows_all_members_and_can_stop_and_restart_one(browser
     browser.until_text("#arrivals", "saved in")
     browser.click("Start", "#members .down")
     browser.until_text("#detail", "3 of 3 machines online")
-    browser.complaints()  # discard the errors from polling the stopped member
+    # The member rejoins before it serves HTTP again. Only one that responds has a Stop button.
+    browser.until("all members to respond", lambda: browser.text("#members").count("Stop") == 3)
 
 
 def test_stopping_a_member_requires_the_token(browser, service):
     urls, _ = service
-    browser.open("about:blank")
-    browser.open(urls["ann"])
-    browser.run("sessionStorage.clear()")
-    browser.open("about:blank")
     browser.open(urls["ann"])
     browser.until_text("#members", "Stop")
     browser.click("Stop", "#members")
@@ -105,7 +100,20 @@ def test_stopping_a_member_requires_the_token(browser, service):
     browser.until_text("#token-dialog", "Token")
     browser.click("Cancel", "#token-dialog")
     browser.until_text("#message", "Authorization")
-    assert all("401" in complaint for complaint in browser.complaints())
+    (complaint,) = browser.complaints()
+    assert complaint.startswith(f"{urls['ann']}/stop ")
+    assert "status of 401" in complaint
+
+
+def test_a_page_that_keeps_failing_does_not_affect_the_next_test(browser, service):
+    urls, _ = service
+    browser.open(f"{urls['ben']}/#token={TOKEN}")
+    browser.run("console.error('unread'); setInterval(() => console.error('late'))")
+    browser.reset()
+    browser.open(urls["ben"])
+    browser.until_text("#headline", "hosts")
+    assert browser.run("return sessionStorage.length") == 0
+    assert browser.complaints() == []
 
 
 @pytest.mark.parametrize("path", ["/", "/docs"])

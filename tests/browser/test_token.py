@@ -11,7 +11,6 @@ pytestmark = pytest.mark.xdist_group("browser")  # one browser for all of these 
 
 def test_a_member_bound_to_all_interfaces_shows_its_status_only_with_the_token(browser, service):
     urls, _ = service
-    browser.open("about:blank")
     browser.open(urls["open"])
     browser.until_text("#token-dialog", "Token")
     browser.click("Cancel", "#token-dialog")

@@ -55,6 +55,13 @@ class Browser:
         """Load a page."""
         self._ask("POST", "/url", {"url": url})
 
+    def reset(self) -> None:
+        """Replace the tab with a blank one, which has no history, session storage, emulation or console errors."""
+        blank = self._ask("POST", "/window/new")["handle"]
+        self._ask("DELETE", "/window")
+        self._ask("POST", "/window", {"handle": blank})
+        self.complaints()  # only now, because the old page could log more for as long as it was open
+
     def reload(self) -> None:
         """Press the reload button."""
         self._ask("POST", "/refresh")
