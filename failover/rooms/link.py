@@ -130,6 +130,12 @@ class Link:
         return running is not None and running[0].survives_crash
 
     @property
+    def witness(self) -> failover.MemberPresence | None:
+        """The cluster's witness, or None if there is none or no member is running."""
+        running = self._running
+        return next((each for each in running[0].members if each.is_witness), None) if running else None
+
+    @property
     def is_caught_up(self) -> bool:
         """Whether `latest` comes from the current member."""
         return self.latest is not None and self.latest[2] == self._runs
@@ -208,7 +214,7 @@ class Link:
     # --- the member's trio loop ---
 
     async def remove(self, member: Member[RoomView], person: bytes) -> None:
-        """Kick a person, and wait until the room's state shows it."""
+        """Kick a person or the witness, and wait until the room's state shows it."""
         if not member.state.room.is_legacy and (error := (await self.request(member, encode(["ban", person])))[0]):
             raise InvalidMove(error)
         await member.remove(MemberId(person))

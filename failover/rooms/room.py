@@ -318,13 +318,13 @@ class Room(Generic[View, Lobby, Live]):
         return self._send("add_bot", ["add bot", name])
 
     def kick(self, seat: int | str | Player) -> Reply[None]:
-        """Remove another player, a spectator or a bot for good. Only the owner can do this.
+        """Remove another player, a spectator, a bot or the witness for good. Only the owner can do this.
 
         A listed room also refuses that name from then on, because anyone can read its code from the list.
 
         Args:
             seat: An item of `players` or `lineup`, a name, or a seat. The numbers after the last seat refer to
-                `spectators`, in order.
+                `spectators`, in order. A witness is named "witness", unless it was started with another name.
         """
         if not self.is_owner:
             return self._rejected("kick", "Only the room's owner can do that.")
@@ -338,13 +338,16 @@ class Room(Generic[View, Lobby, Live]):
             )
         # Of several people with one name, take the latest arrival.
         player = next((each for each in chosen[::-1] if room.find(each.id) and each.id != self._link.id), None)
-        if player is None:
-            which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
-            return self._rejected("kick", f"There is no other player {which}.")
-        if player.is_bot or player.is_guest:
+        if player is not None and (player.is_bot or player.is_guest):
             return self._send("kick", ["remove bot" if player.is_bot else "ban", player.id])
+        witness = self._link.witness if isinstance(seat, str) else None
+        target = player or (witness if witness and witness.name == seat else None)
+        if target is None:
+            which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
+            hint = f" The witness is named {witness.name!r}." if witness else ""
+            return self._rejected("kick", f"There is no other player {which}.{hint}")
         reply: Reply[None] = Reply(self._refresh)
-        self._link.spawn("kick", lambda member: self._link.remove(member, player.id), reply)
+        self._link.spawn("kick", lambda member: self._link.remove(member, target.id), reply)
         return reply
 
     def continue_alone(self) -> Reply[None]:

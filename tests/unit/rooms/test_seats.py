@@ -7,10 +7,12 @@ import trio
 from hypothesis import given
 from hypothesis import strategies as st
 
+import failover
 from failover import NotAdmitted
 from failover.rooms import InvalidMove, LocalRoom, MoveRejected
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
+from tests.unit.support.world import virtual_surroundings
 
 TWO = ["Ada", "Ben"]
 
@@ -125,6 +127,31 @@ async def test_the_owner_removes_a_spectator_and_a_bot_during_a_match(party):
     await ada.room.kick("Eve")
     await ada.room.kick("Bot")
     assert (ada.room.spectators, ada.room.players[1].has_left) == ((), True)
+
+
+@in_virtual_time
+@pytest.mark.parametrize("is_lost", [False, True])
+async def test_the_owner_replaces_the_witness(party, tmp_path, is_lost):
+    def open_witness(name, transport):
+        options = {"transport": transport, "surroundings": virtual_surroundings()}
+        return failover.open_witness(storage=tmp_path / name, ticket=ada.room.ticket, name=name, **options)
+
+    ada, ben = await party.match(names=TWO)
+    code, transport = ada.room.code, party.air.transport()
+    async with open_witness("old", transport):
+        await ada.until(lambda room: room.failures_survived == 1)
+        if is_lost:
+            party.air.lose(transport.address)
+        with pytest.raises(InvalidMove, match="Only the room's owner"):
+            await ben.room.kick("old")
+        with pytest.raises(InvalidMove, match=r"no other player named 'witness'\. The witness is named 'old'"):
+            await ada.room.kick("witness")
+        await ada.room.kick("old")
+    await ada.until(lambda room: room.failures_survived == 0 and room.code not in ("", code))
+    async with open_witness("new", party.air.transport()):
+        await ben.until(lambda room: room.failures_survived == 1)
+        await ada.crash()
+        assert await ben.room.send(Diary.write, "the new witness broke the tie") == 1
 
 
 @in_virtual_time
