@@ -50,21 +50,23 @@ The interval grows, because each lookup is a wrong guess for every other game on
 _DAMAGED = (failover.StorageCorrupt, failover.StorageCopied)
 
 
-def default_settings() -> failover.Settings:
-    """Return settings for a cluster with few commands.
+def room_settings(settings: failover.Settings | None) -> failover.Settings:
+    """Return an author's settings, with a room's defaults for the options that have the library's defaults.
 
-    Its members compare states often. The host also announces each commit at once, instead of waiting for another
-    command to carry the news, because a player is waiting to see the move.
+    A room has few commands, so its members compare states often. The host also announces each commit at once,
+    instead of waiting for another command to carry the news, because a player is waiting to see the move.
     """
-    settings = failover.Settings(digest_every=DIGEST_EVERY, serve_hang_s=BLOCKED_MAX_S)
-    return replace(settings, timing=replace(settings.timing, notice_s=0.0))
-
-
-def room_settings(settings: failover.Settings) -> failover.Settings:
-    """Adapt an author's settings. `survivor_continues` is on unless it is set, or several voters are kept."""
-    settings = replace(settings, unreliable_across_hosts=True)
-    is_open = settings.survivor_continues is None and settings.timing.voters_kept == 1
-    return replace(settings, survivor_continues=True) if is_open else settings
+    default = failover.Settings()
+    settings = replace(settings or default, unreliable_across_hosts=True)
+    if settings.digest_every == default.digest_every:
+        settings = replace(settings, digest_every=DIGEST_EVERY)
+    if settings.serve_hang_s == default.serve_hang_s:
+        settings = replace(settings, serve_hang_s=BLOCKED_MAX_S)
+    if settings.timing.notice_s == default.timing.notice_s:
+        settings = replace(settings, timing=replace(settings.timing, notice_s=0.0))
+    if settings.survivor_continues is None and settings.timing.voters_kept == 1:
+        settings = replace(settings, survivor_continues=True)
+    return settings
 
 
 @ki_protected
@@ -77,7 +79,7 @@ class Session:
         self._schema, self._listed = schema, listed
         self._target = codes.cleaned(target) if isinstance(target, str) else target
         self._name = target.name if isinstance(target, SavedRoom) else name
-        self._options = {**options, "settings": room_settings(options.get("settings") or default_settings())}
+        self._options = {**options, "settings": room_settings(options.get("settings"))}
         self._plays = bool(self._options.pop("plays", True))
         if not self._plays and not schema.game.max_spectators and not has_guests(schema.game):
             raise failover.UsageError(

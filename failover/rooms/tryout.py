@@ -28,7 +28,7 @@ from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.rooms.link import Link
 from failover.rooms.saved import FOLDER_VARIABLE, SavedRoom
 from failover.rooms.schema import Schema
-from failover.rooms.session import Session, default_settings
+from failover.rooms.session import Session
 
 VARIABLE = "FAILOVER_TRY"
 POLL_S = 0.05
@@ -150,7 +150,7 @@ def _kept_local(options: dict[str, Any]) -> dict[str, Any]:
     options = options | {name: 0 for name in ("port", "guest_port") if options.get(name)}  # they cannot be shared
     if any(options.get(each) for each in ("bind", "relay", "addresses", "transport", "surroundings")):
         return options
-    settings = replace(options.get("settings") or default_settings(), lan_discovery=False, port_mapping=False)
+    settings = replace(options.get("settings") or failover.Settings(), lan_discovery=False, port_mapping=False)
     surroundings = failover.Surroundings(open_lan_sockets=_NoLan)
     return {
         "guest_bind": "::",

@@ -15,13 +15,12 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
-from failover import NetSettings
+from failover import NetSettings, Settings
 from failover.net.link_profiles import find_profile
 from failover.rooms import Game, GameContext, GameEvent, Reply, Room, create_room, join_room, move
-from failover.rooms.session import default_settings
 from tests.benchmarks.bench import Bench
 from tests.benchmarks.children import Child
 from tests.benchmarks.parentage import die_with_parent
@@ -202,7 +201,7 @@ class Player:
 
 def _run(name: str, folder: str, ticket: str, link: str, seed: int) -> None:
     os.environ["FAILOVER_ROOMS"] = folder
-    settings = replace(default_settings(), net=NetSettings.emulating(link, seed=seed))
+    settings = Settings(net=NetSettings.emulating(link, seed=seed))
     options: dict[str, Any] = {"name": name, "bind": "127.0.0.1", "settings": settings}
     room = join_room(Coins, ticket, **options) if ticket else create_room(Coins, **options)
     room.ready()

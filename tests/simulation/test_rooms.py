@@ -252,9 +252,9 @@ def _was_answered(reply):
     return reply.exception() is None or type(reply.exception()).__name__ == "InvalidMove"
 
 
-MORE_SEEDS = [range(2, 4), *(range(n, n + 12) for n in range(4, 100, 12))]
+MORE_SEEDS = [range(n, n + 12) for n in range(4, 100, 12)]
 LONG_CASES = [
-    (tic_tac_toe, range(2)),
+    (tic_tac_toe, range(4)),
     *itertools.product([eights, quiz, tic_tac_toe], MORE_SEEDS),
     *((chaos, range(n, n + 11)) for n in range(2, 200, 11)),
 ]
@@ -263,7 +263,8 @@ LONG_CASES = [
 @pytest.mark.parametrize(
     ("prepare", "seeds"),
     [
-        *itertools.product([eights, quiz, chaos], [range(2)]),
+        *itertools.product([eights, quiz], [range(4)]),
+        (chaos, range(2)),
         *(pytest.param(*case, marks=pytest.mark.long) for case in LONG_CASES),
     ],
     ids=lambda value: getattr(value, "__name__", str(value)),

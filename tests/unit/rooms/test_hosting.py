@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 import threading
 from contextlib import suppress
+from dataclasses import replace
 
 import pytest
 import trio
@@ -161,3 +162,21 @@ async def test_a_blocking_bot_is_reported_by_name(party, caplog):
     await trio.sleep(10)
     assert "Sleeper.run_on_host blocked the room for 0.6 s" in caplog.text
     assert "host.run_in_thread" in caplog.text
+
+
+async def test_settings_change_only_the_options_that_they_set(party, monkeypatch):
+    used, open_member = [], failover.open_member
+
+    def record_settings(machine, **options):
+        used.append(options["settings"])
+        return open_member(machine, **options)
+
+    monkeypatch.setattr(failover, "open_member", record_settings)
+    net, timing = failover.NetSettings.emulating("hotspot"), failover.Timing(notice_s=0.01)
+    chosen = {"serve_hang_s": 7.0, "digest_every": 4, "survivor_continues": False, "timing": timing}
+    await party.open(Diary, "Ada")
+    await party.open(Diary, "Ben", settings=failover.Settings(net=net))
+    await party.open(Diary, "Cyn", settings=failover.Settings(**chosen))
+    default = used[0]
+    assert (default.serve_hang_s, default.digest_every, default.timing.notice_s) == (30, 16, 0)
+    assert used[1:] == [replace(default, net=net), replace(default, **chosen)]

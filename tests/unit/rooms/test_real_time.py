@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import itertools
 import statistics
-from dataclasses import replace
 
 import pytest
 import trio
 
 import failover
-from failover import NetSettings, UsageError
+from failover import NetSettings, Settings, UsageError
 from failover.rooms import InvalidMove, LocalRoom, live, move
 from failover.rooms.conversion import encode
-from failover.rooms.session import default_settings
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary, League, Position
 
@@ -29,7 +27,7 @@ async def match_on(party, link, game=League):
     """Start a match of three players whose links have the delays of a profile."""
     laptops = []
     for seed, name in enumerate([*TWO, "Cyn"]):
-        settings = replace(default_settings(), net=NetSettings.emulating(link, seed=seed))
+        settings = Settings(net=NetSettings.emulating(link, seed=seed))
         laptops.append(
             await party.open(game, name, laptops[0].room.ticket if laptops else None, settings=settings)
         )
