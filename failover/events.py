@@ -136,7 +136,7 @@ class QuorumLost(_Event):
     voters: int
     """The total number of voters."""
     missing: tuple[str, ...] = ()
-    """The names of the voters that did not respond.
+    """The names of the voters that did not respond. `Member.missing_voters` follows later changes.
 
     If the whole cluster was shut down, the member that shut down last may hold the only copy of the latest
     committed entries. That member is therefore listed here until it is running again.

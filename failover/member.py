@@ -127,6 +127,14 @@ class Member(Generic[View]):
         """Whether the game would continue if any one member's process crashed. See `Status.survives_crash`."""
         return self._parts.links.survives_crash
 
+    @property
+    def missing_voters(self) -> tuple[str, ...]:
+        """The names of the voters that this member is waiting for after `QuorumLost`, which is emitted only once.
+
+        It is empty while there is a quorum, and shortly before `QuorumRegained`.
+        """
+        return self._parts.host_changes.missing_voters(self._parts.links.reachable)
+
     def status(self) -> Status:
         """Return an immutable report on this member's status and on what it knows about the other members."""
         from failover.node.status import status_of  # noqa: PLC0415  # deferred for a faster startup

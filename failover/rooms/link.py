@@ -13,7 +13,7 @@ import threading
 from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, Literal, cast
+from typing import Any, Literal, NoReturn, cast
 
 import trio
 
@@ -51,6 +51,7 @@ PENDING_MAX = 256
 ENTRY_RETRY_S = 0.05
 MUST_UPDATE = "Every player must update the game before anyone can choose to watch."
 REJOIN_PAUSE_S = 1.0
+MISSING_POLL_S = 0.5
 CLOSE_TIMEOUT_S = 3.0
 """How long closing waits for pending calls."""
 
@@ -85,7 +86,6 @@ class Link:
         """The players who are running their own copy of the game."""
         self.events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
         self.paused: Paused | None = None
-        self._missing: tuple[str, ...] = ()
         self._met_names: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game."""
         self.code = self.ticket = ""
@@ -268,6 +268,16 @@ class Link:
             self.paused = Paused(self._met_names)
             self.notify(self.paused)
 
+    async def report_missing(self, member: Member[RoomView]) -> NoReturn:
+        """Repeat `Paused` whenever the missing players change.
+
+        Presence events cannot drive this. A resumed member may emit none until a host lets it apply its log.
+        """
+        while True:
+            await trio.sleep(MISSING_POLL_S)
+            if self.paused and (missing := member.missing_voters):
+                self._pause(missing)
+
     async def flush(self) -> None:
         """Give the pending calls some time to be answered, unless the room is paused."""
         with trio.move_on_after(CLOSE_TIMEOUT_S):
@@ -290,10 +300,7 @@ class Link:
         """Translate one of the member's events into room events."""
         match event:
             case failover.QuorumLost():
-                self._missing = event.missing
-                self._pause()
-            case failover.MemberConnected() | failover.MemberDisconnected() if self.paused:
-                self._pause()
+                self._pause(self._member.missing_voters or event.missing)
             case failover.QuorumRegained():
                 self._resume()
             case failover.HostChanged():
@@ -317,10 +324,8 @@ class Link:
         if split != before:
             self.notify(Split(tuple(each.name for each in split)) if split else SplitEnded())
 
-    def _pause(self) -> None:
-        """Emit `Paused` with the voters that were missing, except those that have been heard from since."""
-        present = {each.name for each in self._member.status().members if each.is_connected}
-        paused = Paused(tuple(name for name in self._missing if name not in present) or self._missing)
+    def _pause(self, missing: tuple[str, ...]) -> None:
+        paused = Paused(missing)
         if paused != self.paused:
             self.paused = paused
             self.notify(paused)

@@ -328,6 +328,7 @@ class Session:
             nursery.start_soon(_report_disk_errors, member)
             nursery.start_soon(keep_invitation, self._schema.game, member, self.link, self._listed)
             nursery.start_soon(report_reach, member, self.link)
+            nursery.start_soon(self.link.report_missing, member)
             nursery.start_soon(run_link)
             if self._gateway is not None:
                 nursery.start_soon(self._gateway.run, member, self.link)

@@ -78,6 +78,16 @@ class HostChanges:
             # disconnected, the host has not changed, so that event is never emitted.
             self._regain_quorum()
 
+    def missing_voters(self, reachable: Callable[[frozenset[MemberId]], frozenset[MemberId]]) -> tuple[str, ...]:
+        """Return the current value of `QuorumLost.missing`.
+
+        A member without a vote never polls the voters, and counts all of them as missing. `reachable` therefore
+        selects those that have been heard from in other ways.
+        """
+        if (loss := self._view.quorum_loss) is None:
+            return ()
+        return self._describe_loss(self._view.membership, loss.missing - reachable(loss.missing)).missing
+
     def _has_outlived_partner(self, before: Membership | None, after: Membership | None) -> bool:
         """Return whether this member has gone from one of two voters to the only one, without joint consensus."""
         was_pair = before is not None and not before.is_joint and len(before.voters) == 2

@@ -16,7 +16,7 @@ from tests.unit.rooms.support.games import Diary
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
 
-NAMES = ("Ada", "Ben", "Cyn")
+NAMES = ("Ada", "Ben", "Cyn", "Dev")
 POLL_S = 0.25
 
 
@@ -219,6 +219,38 @@ async def test_a_player_whose_membership_is_outdated_learns_who_is_missing(party
     for name in ("Ben", "Ada"):
         await match.come_back(name)
     assert match.present["Ada"].seen(Paused) == [Paused(("Cyn",))]
+
+
+@pytest.mark.parametrize("how", ["closes", "crashes"])
+@pytest.mark.parametrize("order", [NAMES[:3], NAMES[2::-1]], ids=" ".join)
+async def test_a_pause_stops_naming_the_players_who_have_returned(party, order, how):
+    match = await Match.start(party, 4)
+    for name in NAMES:
+        await match.depart(name, how)
+        await trio.sleep(0.5)
+    for name in (*order, "Dev"):
+        back = {each: (laptop, len(laptop.seen(Paused))) for each, laptop in match.present.items()}
+        await match.come_back(name)
+        await trio.sleep(30)
+        for laptop, count in back.values():
+            assert not any(set(each.missing) & back.keys() for each in laptop.seen(Paused)[count:])
+        for laptop in match.present.values():
+            if laptop.seen(Paused) and laptop.room.is_paused:
+                missing = set(laptop.seen(Paused)[-1].missing)
+                assert missing and not missing & match.present.keys()
+    assert match.is_one_game()
+
+
+async def test_a_pause_names_a_player_who_returned_and_left_again(party):
+    match = await Match.start(party, 4)
+    for name in NAMES:
+        await match.depart(name, "closes")
+    for name in ("Ben", "Ada"):
+        await match.come_back(name)
+    await trio.sleep(5)
+    await match.depart("Ben", "crashes")
+    await trio.sleep(5)
+    assert "Ben" in match.present["Ada"].seen(Paused)[-1].missing
 
 
 async def test_a_returning_player_who_saw_a_later_host_joins_and_learns_what_was_discarded(party):
