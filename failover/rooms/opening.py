@@ -64,9 +64,9 @@ def create_room(
         relay: A relay server (`failover relay`) as "HOST", "HOST:PORT" or "KEY@HOST:PORT", or a list of them.
             With a relay, the room's code and ticket work over the internet. None reads the FAILOVER_RELAY
             environment variable, and "" forbids any relay.
-        options: Network options for `failover.open_member`, such as `port`, `addresses` and `settings`. With
-            `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and `guest_bind` is the
-            IP address for `Room.url`.
+        options: Network options for `failover.open_member`, such as `bind`, `port`, `addresses` and
+            `settings`. With `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and
+            `guest_bind` is the IP address for `Room.url`.
     """
     return _open_in_thread(game, None, name, listed, {**options, "relay": relay, "plays": plays})
 
@@ -114,8 +114,9 @@ def resume_room(
 ) -> Room[View, Lobby, Live]:
     """Return to a room from `saved_rooms`, in the same seat.
 
-    If too few of the other players are back, the room opens in the phase "connecting" and emits `Paused`. If
-    the players quit or crashed one after another, it waits for the one who played last.
+    If too few of the other players are back, this blocks for about two seconds. The room then opens in the phase
+    "connecting" and emits `Paused`. If the players quit or crashed one after another, it waits for the one who
+    played last.
 
     A saved room remembers its relay. `relay` is used only if the room has none, or if that one does not respond.
 

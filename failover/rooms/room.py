@@ -82,7 +82,10 @@ class Room(Generic[View, Lobby, Live]):
 
     @property
     def lobby(self) -> Lobby:
-        """A copy of the state that outlasts matches, or None if the game has no `Game.lobby_type`."""
+        """A copy of the state that outlasts matches, or None if the game has no `Game.lobby_type`.
+
+        It holds its defaults while the phase is "connecting".
+        """
         lobby: Lobby = self._frame.lobby
         return lobby
 

@@ -203,7 +203,7 @@ def simulate(
     if room is not None and report.runs and not report.matches:
         warnings.warn(
             "no match started, so `play` and `check` were never called; make choices in `lobby` that `setup` "
-            "accepts, use more seeds, or set `members` above min_players",
+            "accepts, use more seeds, or set `members` above min_players if the game has more places",
             stacklevel=2,
         )
     return report
