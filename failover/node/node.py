@@ -142,8 +142,11 @@ class Node:
         thread is also not used with a custom transport or a custom clock, which might not be thread-safe.
         """
         loop, transport, settings = self.parts.loop, self.parts.transport.real, self.parts.context.settings
-        is_own = loop.clock is not system_clock or settings.net.faults.is_on
-        if self.parts.replica.is_witness or is_own or not isinstance(transport, UdpTransport):
+        if (
+            self.parts.replica.is_witness
+            or loop.clock is not system_clock
+            or not isinstance(transport, UdpTransport)
+        ):
             return None
         interval_s = poll_interval_s(settings.timing.heartbeat_s)
         return HeartbeatThread(loop, interval_s, settings.serve_hang_s, self.parts.fail)

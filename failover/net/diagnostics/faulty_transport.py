@@ -1,11 +1,13 @@
 """A `Transport` wrapper that injects the faults modeled by `faulty_link`.
 
 The wrapper needs no background task to release delayed datagrams. Its `wait_readable` method does that work,
-because the member's main loop calls this method whenever it is idle.
+because the member's main loop calls this method whenever it is idle. While the application blocks that loop, the
+heartbeat thread's calls to `receive_nowait` release them.
 """
 
 from __future__ import annotations
 
+import threading
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -41,8 +43,8 @@ def _profile_of(faults: FaultSettings) -> LinkProfile:
 class FaultyTransport:
     """Wraps a `Transport`, and injects faults into both outgoing and incoming traffic.
 
-    `clock` is a function that returns the current time in seconds. This class must run under trio, which it uses
-    to wait for delayed datagrams.
+    `clock` is a function that returns the current time in seconds. This class must be created under trio, which
+    it uses to wait for delayed datagrams. Any thread may call `send` and `receive_nowait`.
     """
 
     def __init__(self, transport: Transport, faults: FaultSettings, clock: Callable[[], float]) -> None:
@@ -52,33 +54,39 @@ class FaultyTransport:
         self._received = FaultyLink(faults.received, f"received {faults.seed}")
         self._access = AccessLink(_profile_of(faults), str(faults.seed), clock())
         self._waits = trio.CancelScope()
+        self._lock, self._trio_thread = threading.Lock(), threading.get_ident()
 
     def send(self, data: bytes, address: Address) -> None:
         """Send a datagram through the faulty link, which may delay, duplicate or drop it."""
-        now = self._clock()
-        before = self._sent.deadline
-        self._put("sent", data, address, now)
-        self._send_due(now)
-        if self._sent.deadline < before:
-            self._waits.deadline = min(self._waits.deadline, self._trio_time(self._sent.deadline, now))
+        with self._lock:
+            now = self._clock()
+            self._put("sent", data, address, now)
+            self._send_due(now)
+            self._wake_when_due(now)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
         """Return the next datagram whose injected delay has passed, or None."""
-        now = self._clock()
-        self._drain_transport(now)
-        return self._received.take(now)
+        with self._lock:
+            now = self._clock()
+            self._send_due(now)
+            self._drain_transport(now)
+            datagram = self._received.take(now)
+            self._wake_when_due(now)
+            return datagram
 
     async def wait_readable(self) -> None:
         """Wait until a datagram can be received, and meanwhile send delayed datagrams as they become due."""
         await trio.lowlevel.checkpoint()
         while True:
-            now = self._clock()
-            self._send_due(now)
-            self._drain_transport(now)
-            if self._received.deadline <= now:
-                return
-            due = min(self._sent.deadline, self._received.deadline)
-            with trio.CancelScope(deadline=self._trio_time(due, now)) as self._waits:
+            with self._lock:
+                now = self._clock()
+                self._send_due(now)
+                self._drain_transport(now)
+                if self._received.deadline <= now:
+                    return
+                self._waits = trio.CancelScope()
+                self._wake_when_due(now)
+            with self._waits:
                 await self._transport.wait_readable()
 
     def close(self) -> None:
@@ -124,6 +132,8 @@ class FaultyTransport:
                 return
             self._put("received", *received, now)
 
-    @staticmethod
-    def _trio_time(at: float, now: float) -> float:
-        return trio.current_time() + max(0.0, at - now)
+    def _wake_when_due(self, now: float) -> None:
+        """End the current wait when the next datagram is due. Only trio's thread may change a cancel scope."""
+        if threading.get_ident() == self._trio_thread:
+            delay_s = max(0.0, min(self._sent.deadline, self._received.deadline) - now)
+            self._waits.deadline = min(self._waits.deadline, trio.current_time() + delay_s)

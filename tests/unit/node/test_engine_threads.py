@@ -140,13 +140,16 @@ def test_random_interleavings_apply_each_request_once(monitor, stack, monkeypatc
 
 
 @pytest.mark.slow
-def test_members_that_block_for_longer_than_a_promise_keep_their_host(stack):
+@pytest.mark.parametrize(
+    "net", [SETTINGS.net, failover.NetSettings.emulating("hotspot")], ids=["real", "emulated"]
+)
+def test_members_that_block_for_longer_than_a_promise_keep_their_host(stack, net):
     class Blocking(Tally):
         def apply(self, command, context):
             time.sleep(1.5 * SETTINGS.timing.promise_max_s if command == b"block" else 0)
             return super().apply(command, context)
 
-    members = start_cluster(stack, [Blocking() for _ in range(3)])
+    members = start_cluster(stack, [Blocking() for _ in range(3)], replace(SETTINGS, net=net))
     epoch = members[0].status().result().epoch
     for body in (b"block", b"next"):
         members[1].request(body).result(DEADLINE_S)
