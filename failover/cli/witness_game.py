@@ -121,6 +121,9 @@ class WitnessedGame:
             # key, which is reused if another ticket for this game arrives.
             return True
         except (BadTicket, NotAdmitted) as error:
+            # A witness that was removed while it was offline can use its new ticket only as a new member.
+            if "permanently removed" in str(error) and self._set_storage_aside():
+                return False
             self._log.write(str(error))
             # The ticket was rejected. The witness may already be a member of this game, in which case it needs no
             # ticket. Try again without the ticket.
@@ -142,10 +145,15 @@ class WitnessedGame:
         """Run the witness until it is removed from the game. Unlike `serve`, this raises all errors."""
         self._ticket = ticket
         await failover.run_member(self._open_witness, self._log.watch, self._log.on_event)
+        self._set_storage_aside()
+
+    def _set_storage_aside(self) -> bool:
+        """Rename the storage file after a removal, and return whether that succeeded."""
         old = self._path.with_suffix(REMOVED)
         with suppress(OSError):
             self._path.replace(old)
         self._log.write(f"this witness was removed from the game; you can delete its storage file, {old.name}")
+        return not self._path.exists()
 
     @asynccontextmanager
     async def _open_witness(self) -> AsyncIterator[failover.Witness]:

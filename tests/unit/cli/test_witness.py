@@ -152,6 +152,18 @@ async def test_removing_one_witness_sets_its_storage_aside_and_leaves_the_others
         await until(lambda: has_witness(ada))
 
 
+async def test_a_witness_that_was_removed_while_offline_joins_again_with_a_new_ticket(games, tmp_path):
+    ada = await games.found()
+    async with serving(tmp_path, await ada.invite()) as it:
+        await until(lambda: it.open == 1 and has_witness(ada))
+    (witness,) = (info.member for info in ada.status().members if info.kind == "witness")
+    await ada.remove(witness)
+    async with serving(tmp_path, await ada.invite()) as it:
+        await until(lambda: it.has_returned or (it.count("joined; listening") and has_witness(ada)))
+        assert not it.has_returned, it.lines
+    assert len(list(tmp_path.glob("*.removed"))) == len(list(tmp_path.glob("*.db"))) == 1
+
+
 async def test_a_corrupt_storage_file_is_reported_and_not_modified(games, tmp_path):
     ada, ben = await games.found(), await games.found()
     async with serving(tmp_path, await ada.invite(), await ben.invite()) as it:
