@@ -52,6 +52,7 @@ ENTRY_RETRY_S = 0.05
 MUST_UPDATE = "Every player must update the game before anyone can choose to watch."
 REJOIN_PAUSE_S = 1.0
 MISSING_POLL_S = 0.5
+CODE_WAIT_S = 2.0
 CLOSE_TIMEOUT_S = 3.0
 """How long closing waits for pending calls."""
 
@@ -214,13 +215,16 @@ class Link:
     # --- the member's trio loop ---
 
     async def remove(self, member: Member[RoomView], person: bytes) -> None:
-        """Kick a person or the witness, and wait until the room's state shows it."""
+        """Kick a person or the witness, and wait for the room's new state and code."""
+        revoked = self.code or self.ticket
         if not member.state.room.is_legacy and (error := (await self.request(member, encode(["ban", person])))[0]):
             raise InvalidMove(error)
         await member.remove(MemberId(person))
         if member.state.room.public_id:  # the person may have received the guest code that the ban created
             await self.request(member, encode(["ban", person]))
         await self.wait_until(lambda: self.latest and self.latest[0].find(person) is None)
+        with trio.move_on_after(CODE_WAIT_S):
+            await self.wait_until(lambda: (self.code or self.ticket) != revoked)
 
     def notify(self, event: RoomEvent | None = None) -> None:
         """Queue an event, if one is given, and wake everything that waits for a change."""

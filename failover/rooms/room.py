@@ -327,7 +327,7 @@ class Room(Generic[View, Lobby, Live]):
 
         Args:
             seat: An item of `players` or `lineup`, a name, or a seat. The numbers after the last seat refer to
-                `spectators`, in order. A witness is named "witness", unless it was started with another name.
+                `spectators`, in order. "witness" or its name refers to the witness, unless a person has that name.
         """
         if not self.is_owner:
             return self._rejected("kick", "Only the room's owner can do that.")
@@ -343,12 +343,11 @@ class Room(Generic[View, Lobby, Live]):
         player = next((each for each in chosen[::-1] if room.find(each.id) and each.id != self._link.id), None)
         if player is not None and (player.is_bot or player.is_guest):
             return self._send("kick", ["remove bot" if player.is_bot else "ban", player.id])
-        witness = self._link.witness if isinstance(seat, str) else None
-        target = player or (witness if witness and witness.name == seat else None)
+        witness = self._link.witness
+        target = player or (witness if witness and seat in ("witness", witness.name) else None)
         if target is None:
             which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
-            hint = f" The witness is named {witness.name!r}." if witness else ""
-            return self._rejected("kick", f"There is no other player {which}.{hint}")
+            return self._rejected("kick", f"There is no other player {which}.")
         reply: Reply[None] = Reply(self._refresh)
         self._link.spawn("kick", lambda member: self._link.remove(member, target.id), reply)
         return reply

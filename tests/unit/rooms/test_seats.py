@@ -144,10 +144,11 @@ async def test_the_owner_replaces_the_witness(party, tmp_path, is_lost):
             party.air.lose(transport.address)
         with pytest.raises(InvalidMove, match="Only the room's owner"):
             await ben.room.kick("old")
-        with pytest.raises(InvalidMove, match=r"no other player named 'witness'\. The witness is named 'old'"):
-            await ada.room.kick("witness")
-        await ada.room.kick("old")
-    await ada.until(lambda room: room.failures_survived == 0 and room.code not in ("", code))
+        await ada.room.kick("old" if is_lost else "witness")
+        assert ada.room.code != code
+    with pytest.raises(InvalidMove, match="no other player named 'witness'"):
+        await ada.room.kick("witness")
+    await ada.until(lambda room: room.failures_survived == 0)
     async with open_witness("new", party.air.transport()):
         await ben.until(lambda room: room.failures_survived == 1)
         await ada.crash()
