@@ -89,6 +89,35 @@ def test_a_closing_process_can_crash_in_the_write_that_it_is_waiting_for():
         assert world.happened["crashed in a step"] == 1
 
 
+def test_a_process_that_has_crashed_in_a_step_starts_no_write_while_it_unwinds():
+    """The host dies while sending one entry, before writing it. Writing the next one would leave a gap."""
+    with SimulatedCluster("dies before a write", quiet()) as world:
+        ada, ben = (world.add_computer() for _ in range(2))
+        world.create_cluster()
+        world.join_computers([ben])
+        world.run(5.0)
+        process, engine = ada.process, ada.process.node.engine
+        stored = len(ada.disk.durable.entries)
+
+        def commit():
+            engine.with_core(lambda core, now: core.propose(b"x", now))
+            engine.flush()
+
+        def crash_and_unwind():
+            process.crash_countdown = 0
+            try:
+                commit()
+            finally:
+                engine._send = lambda *_: None  # the next step has nothing to send
+                commit()
+                # Complete the whole batch in the crash, instead of a random part of it.
+                world.rng.randint = max
+
+        process.call(crash_and_unwind)
+        assert not process.is_alive
+        assert len(ada.disk.durable.entries) == stored
+
+
 def test_failures_survived_is_zero_until_the_promotion_of_voters_is_committed():
     """All three members are voters, but both old voters are needed until the end of joint consensus is
     committed.

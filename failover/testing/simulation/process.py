@@ -188,6 +188,8 @@ class Process:
         if self.crash_countdown is not None:
             self.crash_countdown -= 1
             if self.crash_countdown < 0:
+                if self._writer is not None:
+                    self._writer.stop_accepting()
                 raise ProcessDied
 
     # --- faults ---

@@ -57,6 +57,7 @@ class SimulatedWriter:
         """
         self._is_refused = False
         self._is_dead = False
+        self._is_accepting = True
         self._idle = trio.Event()
 
     def write(self, write: Write) -> None:
@@ -73,6 +74,10 @@ class SimulatedWriter:
             self._idle = trio.Event()
             await self._idle.wait()
         self._is_dead = True
+
+    def stop_accepting(self) -> None:
+        """Ignore further work. The process has died, but its cleanup code still runs while its stack unwinds."""
+        self._is_accepting = False
 
     def crash(self) -> None:
         """Simulate a crash. Only a random portion of the writes in progress reaches the disk.
@@ -101,7 +106,7 @@ class SimulatedWriter:
         return bool(self._batch) or self._job is not None
 
     def _enqueue(self, item: Write | tuple[Job, Done]) -> None:
-        if self._is_dead:
+        if self._is_dead or not self._is_accepting:
             return
         self._queue.append(item)
         if not self._is_busy:
