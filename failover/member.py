@@ -129,9 +129,10 @@ class Member(Generic[View]):
 
     @property
     def missing_voters(self) -> tuple[str, ...]:
-        """The names of the voters that this member is waiting for after `QuorumLost`, which is emitted only once.
+        """The names of the voters that this member is waiting for while it has no quorum.
 
-        It is empty while there is a quorum, and shortly before `QuorumRegained`.
+        `QuorumLost` is emitted once per outage, so poll this property to follow later changes. It is empty while
+        there is a quorum, and shortly before `QuorumRegained`.
         """
         return self._parts.host_changes.missing_voters(self._parts.links.reachable)
 
