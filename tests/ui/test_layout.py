@@ -52,6 +52,12 @@ def test_text_fits_its_allotted_width_and_stays_on_the_page(screens, size: str) 
             )
 
 
+def test_text_is_listed_in_page_order_whatever_was_drawn_before(screens, size: str) -> None:
+    # Other tests join the probe's strings to find a message that is wrapped over several lines.
+    for screen in screens:
+        assert [text["words"] for text in screen["texts"]] == screen["page_order"], f"{screen['name']} at {size}"
+
+
 MAY_BE_CUT = (
     *NAMES,
     "failover1-",

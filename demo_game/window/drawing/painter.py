@@ -89,13 +89,13 @@ class Painter:
         wanted = dict.fromkeys(page.items)
         for item in [item for item in self._shown if item not in wanted]:
             self._shown.pop(item).delete()
-        for item in wanted:
-            if item not in self._shown:
-                self._shown[item] = self._create_drawable(item)
+        self._shown = {
+            item: self._shown[item] if item in self._shown else self._create_drawable(item) for item in wanted
+        }
         self._batch.draw()
 
     def widths(self) -> list[tuple[Text, float]]:
-        """Return each text item with its rendered width, so that tests can check that all text fits."""
+        """Return each text item in page order with its rendered width, so that tests can check that it fits."""
         return [
             (item, shown.content_width / self.scale)
             for item, shown in self._shown.items()

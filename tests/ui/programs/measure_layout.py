@@ -46,6 +46,7 @@ def main(out: Path, sizes: list[str]) -> None:
                 "name": name,
                 "page": (page.frame_context.width, page.frame_context.height),
                 "texts": [text_facts(*shown) for shown in window.painter.widths()],
+                "page_order": [item.text for item in dict.fromkeys(page.items) if isinstance(item, Text)],
                 "targets": {
                     target.name: (target.box.x, target.box.y, target.box.width, target.box.height)
                     for target in page.targets
