@@ -19,7 +19,7 @@ import psutil
 import pytest
 
 from demo_game.play import journal as records
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 
 GAME = (sys.executable, "-m", "demo_game")
 
@@ -102,7 +102,7 @@ def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, ob
         relay.bind(("127.0.0.1", 0))
         environment = os.environ | {"FAILOVER_RELAY": f"127.0.0.1:{relay.getsockname()[1]}"}
         done = subprocess.run(
-            command, env=environment, capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False
+            command, env=environment, capture_output=True, text=True, timeout=PROGRAM_DEADLINE_S, check=False
         )
         assert not select.select([relay], [], [], 0)[0], "the showcase must not contact a relay"
     assert done.returncode == 0, done.stderr
@@ -120,7 +120,11 @@ def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, ob
 def test_the_showcase_with_two_players_survives_a_crash_and_pauses_for_a_freeze(observer):
     command = [*GAME, "showcase", "--headless", "--players", "2", "--kills", "1", "--freezes", "1"]
     done = subprocess.run(
-        [*command, "--timeout-factor", "6"], capture_output=True, text=True, timeout=3 * DEADLINE_S, check=False
+        [*command, "--timeout-factor", "6"],
+        capture_output=True,
+        text=True,
+        timeout=PROGRAM_DEADLINE_S,
+        check=False,
     )
     assert done.returncode == 0, done.stderr
     figures = json.loads(done.stdout)

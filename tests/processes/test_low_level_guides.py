@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.processes.support.example_runner import Programs
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
@@ -118,7 +118,7 @@ def run_block(page: str, number: int, folder: Path) -> list[str]:
         [sys.executable, "-W", "error", str(script)],
         capture_output=True,
         text=True,
-        timeout=DEADLINE_S,
+        timeout=PROGRAM_DEADLINE_S,
         check=False,
     )
     assert (done.returncode, done.stderr) == (0, ""), done.stderr

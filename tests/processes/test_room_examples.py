@@ -14,7 +14,7 @@ import pytest
 
 from tests.processes.support.example_runner import Programs
 from tests.processes.support.ports import free_ports
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
@@ -175,7 +175,9 @@ def tutorial(tmp_path):
 
 def run(folder: Path, *arguments: str) -> str:
     command = [sys.executable, *arguments]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
+    done = subprocess.run(
+        command, cwd=folder, capture_output=True, text=True, timeout=PROGRAM_DEADLINE_S, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -15,7 +15,7 @@ from urllib.request import urlopen
 
 from tests.__main__ import ROOT
 from tests.lowest import PIP_INSTALL, SHOWCASE
-from tests.support.waiting import wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 
 
 def check_all() -> None:
@@ -46,10 +46,12 @@ def _play_as_a_guest(python: Path, folder: Path) -> None:
 
         def post(request: str, **fields: object) -> Any:
             body = json.dumps({"token": "t" * 32, **fields}).encode()
-            return json.load(urlopen(urljoin(url, f"api/{request}"), body, timeout=30))
+            return json.load(urlopen(urljoin(url, f"api/{request}"), body, timeout=DEADLINE_S))
 
-        files = re.findall(r'(?:src|href)="([\w./-]+)"', urlopen(url, timeout=30).read().decode())
-        assert files and all(urlopen(urljoin(url, name), timeout=30).read() for name in [*files, "failover.js"])
+        files = re.findall(r'(?:src|href)="([\w./-]+)"', urlopen(url, timeout=DEADLINE_S).read().decode())
+        assert files and all(
+            urlopen(urljoin(url, name), timeout=DEADLINE_S).read() for name in [*files, "failover.js"]
+        )
         post("join", code=url.rpartition("/")[2], name="Ben")
         post("call", number=1, type="ready")  # in case the guest has joined before the match started
         wait_for(lambda: post("poll", wait=False)["state"]["phase"] == "playing")

@@ -13,7 +13,7 @@ import pytest
 
 from tests.processes.support.street_players import street
 from tests.shipping.games import NODE_TOOLS, Game, environment_without_python, games, run, survive_each_host
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import PROGRAM_DEADLINE_S
 
 HERE = Path(__file__).parent
 
@@ -56,7 +56,7 @@ def test_the_other_packages_report_players_and_errors(engines, tmp_path, engine)
         sources = (HERE / "PlayersTest.cs", *engines.unity.glob("package/Runtime/*.cs"))
         run("mcs", "-out:PlayersTest.exe", *sources, cwd=engines.unity)
         command = (shutil.which("mono"), engines.unity / "PlayersTest.exe")
-    output = run(*command, cwd=tmp_path, env=environment_without_python(tmp_path), timeout=3 * DEADLINE_S)
+    output = run(*command, cwd=tmp_path, env=environment_without_python(tmp_path), timeout=PROGRAM_DEADLINE_S)
     assert "SCRIPT ERROR" not in output
     assert set(re.findall(r"^[a-z ]+: .*", output.lower(), re.MULTILINE)) >= {
         "unset: usageerror",

@@ -10,6 +10,8 @@ T = TypeVar("T")
 
 DEADLINE_S = 60.0
 """The limit for every real-time wait. It turns a hang into a failure, and is never a performance requirement."""
+PROGRAM_DEADLINE_S = 5 * DEADLINE_S
+"""The limit for a whole game or simulation, which takes ten times as long when other tests share the CPU."""
 POLL_INTERVAL_S = 0.02
 POLL_INTERVAL_MAX_S = 0.1
 """A long wait polls less often, because a poll can cost more CPU time than the processes that it waits for."""

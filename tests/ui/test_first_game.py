@@ -7,14 +7,14 @@ import time
 import pytest
 
 from demo_game.window.screens import advice
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import PROGRAM_DEADLINE_S
 from tests.ui.support.games import attackable, my_turn, play_once
 from tests.ui.support.screen import Screen, Window
 
 
 def played_to_the_end(window: Window) -> None:
     """Play the human's seat with a medium bot's moves until the game ends."""
-    deadline = time.monotonic() + 2 * DEADLINE_S
+    deadline = time.monotonic() + PROGRAM_DEADLINE_S
     while "over" not in window.facts["overlays"]:
         assert time.monotonic() < deadline, window.told()
         if not play_once(window):

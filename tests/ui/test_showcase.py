@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S
 from tests.ui.support.screen import Display, until
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
@@ -63,7 +63,7 @@ def test_showcase_survives_a_kill_and_saves_measurements_and_screenshots(
     pictures = tmp_path / "pictures"
     options = ("--players", "3", "--windows", "2", "--kills", "1", "--rounds", "1")
     show = start(display, tmp_path, *options, "--record", str(pictures))
-    out, errors = show.communicate(timeout=3 * DEADLINE_S)
+    out, errors = show.communicate(timeout=PROGRAM_DEADLINE_S)
     assert show.returncode == 0, errors
     figures = json.loads(out)
     assert len(figures["kills"]) == 1 and figures["kills"][0]["gap_ms"] > 0
@@ -91,7 +91,7 @@ def test_viewer_can_kill_the_host_with_a_key(display: Display, tmp_path: Path) -
         return not first <= set(players_in(tmp_path)) or None
 
     until(pressed, "no player was killed")
-    out, errors = show.communicate(timeout=3 * DEADLINE_S)
+    out, errors = show.communicate(timeout=PROGRAM_DEADLINE_S)
     figures = json.loads(out)
     assert show.returncode == 0, errors
     assert figures["kills"] and figures["kills"][0]["gap_ms"] > 0

@@ -8,7 +8,7 @@ import pytest
 
 from demo_game.replay.replay import load_untrusted
 from demo_game.replay.verify import compare, verify
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import PROGRAM_DEADLINE_S
 from tests.ui.support.games import host_of, joined_by_code, moved_from, play_once, started, wait_for_votes
 from tests.ui.support.screen import Screen, Window
 
@@ -49,7 +49,7 @@ def play_until(windows: list[Window], done: object, deadline: float) -> None:
 
 @pytest.mark.long
 def test_full_game_survives_two_host_crashes_and_all_replays_match(screen: Screen) -> None:
-    deadline = time.monotonic() + 4 * DEADLINE_S
+    deadline = time.monotonic() + PROGRAM_DEADLINE_S
     ada = table_from_the_menu(screen)
     # A spectator votes too, so it may become the host.
     bjorn = joined_by_code(screen, "Björn", [ada])

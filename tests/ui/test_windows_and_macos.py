@@ -41,7 +41,9 @@ def size_on(display: Display, home: Path, *arguments: str) -> tuple[int, ...]:
     """Return a new window's size in pixels. The window also receives a key that pyglet does not recognize."""
     environment = display.environment()
     command = [sys.executable, "-c", PROGRAM, arguments[0], arguments[1], str(home), *arguments[2:]]
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(
+        command, env=environment, capture_output=True, text=True, timeout=DEADLINE_S, check=False
+    )
     assert done.returncode == 0, done.stderr
     return tuple(map(int, done.stdout.split()))
 

@@ -55,6 +55,7 @@ from tests.lab.programs.emulator import DEVICE
 from tests.lab.support import namespaces
 from tests.lab.support.links import Line, Route
 from tests.lab.support.namespaces import Namespaces, inside, ip, run, set_kernel_values
+from tests.support.waiting import DEADLINE_S
 
 LAN = "192.168.1"
 CARRIER = "100.64.0"
@@ -336,7 +337,7 @@ class Emulation:
 
     def __init__(self, prefix: list[str], seed: int) -> None:
         self._child = Child("tests.lab.programs.emulator", {"name": "the emulator", "seed": seed}, prefix)
-        self._child.wait(0, 10)
+        self._child.wait(0, DEADLINE_S)
 
     def set_route(self, sender: Home | None, receiver: Home | None, way: Route) -> None:
         """Set the route from `sender` to `receiver`. If they are None, set the default route between homes."""

@@ -8,6 +8,8 @@ import zlib
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.support.waiting import DEADLINE_S
+
 Colour = tuple[int, int, int]
 
 
@@ -43,7 +45,7 @@ def _chunk(kind: bytes, body: bytes) -> bytes:
 def read_window(window: str, environment: dict[str, str]) -> Pixels:
     """Capture a window's contents. Areas that other windows cover are not captured."""
     command = ["xwd", "-silent", "-id", window]
-    raw = subprocess.run(command, env=environment, capture_output=True, check=True, timeout=20).stdout
+    raw = subprocess.run(command, env=environment, capture_output=True, check=True, timeout=DEADLINE_S).stdout
     header = struct.unpack(">25I", raw[:100])
     size, width, height, row, colours = header[0], header[4], header[5], header[12], header[19]
     start = size + 12 * colours
