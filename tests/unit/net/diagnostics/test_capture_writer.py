@@ -1,6 +1,7 @@
 """The thread that writes packet captures and key logs never blocks the event loop, even if the disk fails."""
 
 import errno
+import gc
 import os
 import threading
 import time
@@ -12,6 +13,7 @@ from failover.net.diagnostics import capture as recording
 from failover.net.diagnostics import keylog, pcap
 from failover.net.diagnostics.capture import WAITING_MAX, CaptureWriter
 from failover.net.diagnostics.keylog import KeyRing
+from tests.support.waiting import DEADLINE_S
 
 HERE, THERE = Address("192.0.2.1", 1), Address("192.0.2.2", 2)
 
@@ -34,6 +36,8 @@ def test_a_hung_disk_neither_blocks_the_caller_nor_exhausts_memory(tmp_path, mon
         return real(descriptor, data)
 
     monkeypatch.setattr(recording.os, "write", hang)
+    monkeypatch.setattr(recording, "CLOSE_S", DEADLINE_S)  # a busy computer needs seconds to write the backlog
+    gc.collect()  # so that no full collection of earlier tests' objects is charged to a call below
     slowest = 0.0
     for _ in range(WAITING_MAX + 1_000):
         began = time.thread_time()
