@@ -84,7 +84,7 @@ from failover.events import (
     Stopped,
     VersionRaised,
 )
-from failover.ids import ClusterId, Epoch, Generation, LogIndex, MemberId, Term, fingerprint
+from failover.ids import ClusterId, Epoch, Generation, LogEnd, LogIndex, MemberId, Term, fingerprint
 from failover.member import Member, open_member
 from failover.net.addresses import Address
 from failover.net.named_transport import NamedTransport
@@ -183,6 +183,7 @@ __all__ = [
     "JoinRequested",
     "LinkStatus",
     "ListedGame",
+    "LogEnd",
     "LogIndex",
     "Loss",
     "LossNotAccepted",

@@ -169,11 +169,9 @@ class GenerationMet(_Event):
     """This member has discovered a member that is on another branch of the cluster's history.
 
     Such a branch is called a generation, and starts when a member calls `Member.continue_alone`. Branches are
-    never merged, so one of the two must be abandoned. If the other branch has a host, this member joins it by
-    itself in two cases, unless `Settings.rejoins` is off:
-
-    - This member's branch has no quorum.
-    - This member's branch has confirmed no move since the fork. If neither has, only one side moves.
+    never merged, so one of the two must be abandoned. This member joins a branch that has a host by itself only if
+    that loses no move that was, or may have been, confirmed, and if `Settings.rejoins` is on. If both sides could
+    move, only one does.
 
     The member then reports a `Stopped` event with the error `Superseded`. Reopen it to complete the switch.
 
@@ -189,10 +187,11 @@ class GenerationMet(_Event):
     has_host: bool
     """Whether the other member's generation (branch of the cluster's history) currently has a host."""
     is_split: bool = False
-    """Whether both branches are running and neither will give way by itself, because both have confirmed moves.
+    """Whether neither member can join the other's branch by itself, because that would discard moves.
 
-    Tell the players, and let either side give up its game with `Member.rejoin`. The split ends when the other
-    member joins this branch or stops responding.
+    At least one of the branches has a host. Tell the players. If `has_host` is true, they can give up their game
+    with `Member.rejoin`. A side without a quorum can also wait for it, or call `Member.continue_alone`. The split
+    ends when the other member joins this branch or stops responding.
     """
     name: str = ""
     """The other member's display name."""
@@ -221,6 +220,13 @@ class Rejoined(_Event):
     The file is in the same directory as the storage file. The path is empty if no moves were discarded, or if
     the member does not use a storage file.
     """
+    archive: str = ""
+    """The path of a storage file with the whole abandoned game, or "" if none was written.
+
+    `open_member` opens it as a separate cluster, in which this member has its old id and is the host.
+    """
+    had_play: bool = False
+    """Whether anything was discarded that may have been confirmed. If so, drop any input that was based on it."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)

@@ -136,6 +136,20 @@ class Epoch(NamedTuple):
         return f"{self.generation.hex()[:6]}/{self.term}"
 
 
+@immutable
+class LogEnd:
+    """Identifies everything that one member's log held at some moment, by its last entry."""
+
+    member: MemberId
+    """The member whose log this describes."""
+    generation: Generation
+    """The generation that the member was in."""
+    term: Term
+    """The Raft term of the last entry."""
+    index: LogIndex
+    """The index of the last entry."""
+
+
 def short(member: MemberId) -> str:
     """Return the first 8 hex digits of a member id, for display. They are not unique, so never compare them."""
     return member.hex()[:8]

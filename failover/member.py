@@ -18,7 +18,7 @@ import trio
 
 from failover.errors import NotHost
 from failover.events import Event, JoinRequested
-from failover.ids import Epoch, Generation, MemberId, fingerprint
+from failover.ids import Epoch, Generation, LogEnd, MemberId, fingerprint
 from failover.messages import AskHandOver
 from failover.net.addresses import Address
 from failover.net.sockets import Transport
@@ -463,22 +463,24 @@ class Member(Generic[View]):
         """
         return self._parts.generations.loss()
 
-    async def continue_alone(self, *, accept_loss: bool = False) -> Loss:
+    async def continue_alone(self, *, accept_loss: bool = False, give_up: Sequence[LogEnd] = ()) -> Loss:
         """Recover from quorum loss by making this member the cluster's only member and its host.
 
         Use this after a `QuorumLost` event, if the players agree that the missing members will not return. A
         typical case is a two-player game in which the other player's computer has failed.
 
         This member keeps its whole log and starts a new branch of the cluster's history, called a generation. If
-        the other members committed commands that this member never received, those commands are lost. This member
-        cannot always detect such a loss. If the other members also keep playing, there are two separate games,
-        which are never merged (see `GenerationMet`).
+        the other members committed commands that this member never received, the new branch lacks them. This
+        member cannot always detect that. Members that hold such commands keep them until they call `rejoin`, so
+        there are two separate games, which are never merged (see `GenerationMet`).
 
         Canceling the call does not undo the recovery.
 
         Args:
             accept_loss: Continue even if this member knows that committed commands will be lost. Show the players
                 the result of `loss()` first.
+            give_up: Items of `Loss.logs_ahead`. These members of a `Group` then rejoin by themselves, unless they
+                have received further commands since.
 
         Returns:
             A report of what was lost. The call returns once this member is the host, or after
@@ -489,7 +491,7 @@ class Member(Generic[View]):
             LossNotAccepted: Committed commands would be lost, and `accept_loss` is false. The call had no effect.
         """
         self._lifecycle.check_open()
-        loss = self._parts.generations.begin(accept_loss=accept_loss)
+        loss = self._parts.generations.begin(accept_loss=accept_loss, give_up=give_up)
         with trio.move_on_after(self._settings.request_timeout_s):
             while not self.is_host:
                 await self._lifecycle.changed.park()
@@ -500,11 +502,13 @@ class Member(Generic[View]):
         """Abandon this member's branch of the cluster's history, and join another branch instead.
 
         A branch is called a generation, and is created by `continue_alone`. The argument `generation` is the id of
-        the branch to join. Take the id from a `GenerationMet` event. The call cannot be undone.
+        the branch to join. Take the id from a `GenerationMet` event whose `has_host` is true. This member needs no
+        quorum. The call gives up only this member's copy, as it is now.
 
         The member stops with the error `Superseded`. When it is reopened, as `run_member` does, the member joins
-        the other branch and keeps its member id. Moves that exist only in the abandoned branch are saved to a new
-        file next to the storage file. The `Rejoined` event gives the new file's path.
+        the other branch and keeps its member id. The abandoned game is saved next to the storage file, and the
+        `Rejoined` event gives the path. If the other branch has no host by then, the member keeps its own. If
+        both sides call this method at once, only one of them moves.
 
         Raises:
             UsageError: This member has not seen any member of the requested branch.

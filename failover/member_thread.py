@@ -27,7 +27,7 @@ import trio
 
 from failover.errors import Closed, OutcomeUnknown, Superseded, UsageError
 from failover.events import Event, Stopped
-from failover.ids import Epoch, Generation, MemberId
+from failover.ids import Epoch, Generation, LogEnd, MemberId
 from failover.member import Member, open_member
 from failover.net.sockets import Transport
 from failover.node.bootstrap.group import Group
@@ -391,9 +391,9 @@ class MemberThread(Generic[View]):
         """Return a future for a report of which commands `continue_alone` would lose. See `Member.loss`."""
         return self._run_sync(Member.loss)
 
-    def continue_alone(self, *, accept_loss: bool = False) -> CallResult[Loss]:
+    def continue_alone(self, *, accept_loss: bool = False, give_up: Sequence[LogEnd] = ()) -> CallResult[Loss]:
         """Recover from quorum loss by becoming the cluster's only member. See `Member.continue_alone`."""
-        return self.run(lambda own: own.continue_alone(accept_loss=accept_loss))
+        return self.run(lambda own: own.continue_alone(accept_loss=accept_loss, give_up=give_up))
 
     def rejoin(self, generation: Generation) -> CallResult[None]:
         """Abandon this member's branch of the cluster's history and join another branch. See `Member.rejoin`."""

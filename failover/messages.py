@@ -11,7 +11,7 @@ from typing import Annotated
 
 from failover.encoding.bounds import MaxSize, Range
 from failover.encoding.codec import Codec
-from failover.ids import Generation, LogIndex, MemberId, Term, immutable
+from failover.ids import Generation, LogEnd, LogIndex, MemberId, Term, immutable
 from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.raft import messages
 from failover.state.log_records import (
@@ -60,6 +60,8 @@ and 64 learners.
 """
 LINEAGE_MAX = 5
 """The maximum number of generations (history branches) in a `Lineage` message, which must fit in a datagram."""
+DEPARTURES_MAX = 2
+"""The maximum number of departures in a `LineageWithLogEnds`: the sender's own, and that of a fork's founder."""
 
 
 @immutable
@@ -274,7 +276,7 @@ class Lineage:
     """Reports which branch of the cluster's history the sender is on, and that branch's ancestors.
 
     The history forks when a member calls `continue_alone`. Members on different branches exchange only this
-    message, its subclass and join messages.
+    message, its subclasses and join messages.
     """
 
     line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
@@ -298,6 +300,18 @@ class LineageWithMoves(Lineage):
 
     `line` lists only recent terms, so sometimes only the side with the longer log can work this out.
     """
+
+
+@immutable
+class LineageWithLogEnds(LineageWithMoves):
+    """A `Lineage` that also lets the recipient work out which of its entries it can give up without consent."""
+
+    committed: LogIndex
+    """The sender's commit index. Later entries in its log can still be overwritten."""
+    departures: Annotated[tuple[LogEnd, ...], MaxSize(DEPARTURES_MAX)]
+    """Where the logs of members ended when they left the recipient's generation."""
+    given_up: LogEnd | None
+    """The recipient's log as it was listed when an administrator accepted its loss, if one has."""
 
 
 @immutable
@@ -379,7 +393,7 @@ class LinkReport:
 
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending}
-    | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves}
+    | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves, LineageWithLogEnds}
 )
 
 ONE_WAY_KINDS: frozenset[type] = frozenset(
@@ -419,5 +433,6 @@ WIRE = Codec(
         84: LineageWithMoves,
         85: RejoinRequest,
         86: RejoinAccepted,
+        87: LineageWithLogEnds,
     }
 )

@@ -100,7 +100,7 @@ class Settings:
     """Whether this member automatically rejoins a cluster that has continued without it.
 
     When another member calls `continue_alone`, it starts a new branch of the cluster's history. This member
-    joins a branch that has a host if its own side has no quorum, or has confirmed no move since the fork. If this
+    joins a branch that has a host if that loses no move that was, or may have been, confirmed. If this
     setting is false, the application must call `Member.rejoin` to switch.
     """
     lan_discovery: bool = True

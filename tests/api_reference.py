@@ -120,7 +120,7 @@ PAGES = {
         "Storage, transports and IDs",
         "The interfaces for custom storage, transports and environments, and the identifier types.",
         "Storage SqliteStorage MemoryStorage Transport UdpTransport NamedTransport Surroundings ClusterId MemberId"
-        " Epoch Generation Term LogIndex",
+        " Epoch Generation Term LogIndex LogEnd",
     ),
     "machines": Page(
         "failover.machines",

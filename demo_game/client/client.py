@@ -25,6 +25,7 @@ from demo_game.client.host_changes import HostChanges
 from demo_game.client.host_crash import CRASH, crash
 from demo_game.client.replay_saver import ReplaySaver
 from demo_game.client.seat import SeatKeeper, send, table_of
+from demo_game.client.split import OTHER_IS_PAUSED
 from demo_game.play.home_folder import STORAGE, has_game, remove_game
 from demo_game.play.host_function import server
 from demo_game.play.network_text import CrashWarning
@@ -333,6 +334,9 @@ class Client:
             if isinstance(reply, Refused) and not quiet:
                 self._notify(sentence(reply.reason))
 
+        if self.is_rejoining or self._is_giving_up:  # the command would wait, and then run in the other game
+            on_reply(Refused("you are joining the other game"))
+            return
         future = self._member.run(lambda member: send(member, command, self.config.journal))
         on_error = (lambda _: None) if quiet else self._report
         self._calls.add(Call(future, on_reply, on_error, None if quiet else command))
@@ -377,6 +381,8 @@ class Client:
 
         if (generation := self.host_changes.split.generation) is None:
             self._notify("The game is not split, so there is no other game to join.")
+        elif not self.host_changes.split.can_rejoin:
+            self._notify(OTHER_IS_PAUSED)
         else:
             self._is_giving_up = True
             self._calls.add(Call(self._member.rejoin(generation), lambda _: None, on_error))
@@ -453,6 +459,8 @@ class Client:
                 self.is_rejoining, self._is_giving_up = True, False
                 self.host_changes, self.status = HostChanges(self.me), None
                 self.lasting_ticket = ""  # the other copy of the game may not know it
+            case failover.GenerationMet(is_split=False):
+                self._is_giving_up = False  # the other side may have given up first
             case failover.Stopped(error=error):
                 self.failure, self.was_removed = error, error is None
             case failover.MemberJoined(name=name, is_witness=True):

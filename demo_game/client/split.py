@@ -1,8 +1,8 @@
 """Tracks whether the game has split, and words the notices about splits and rejoining.
 
 `Member.continue_alone` starts a second copy of the game. When two copies meet, the library usually moves one side
-into the other's game by itself. The game is *split* only if both sides are running and both have made moves. One
-side must then give up its game with `Member.rejoin`.
+into the other's game by itself. The game is *split* if that would discard moves, even those of a paused copy.
+One side must then give up its game with `Member.rejoin`.
 """
 
 from __future__ import annotations
@@ -11,6 +11,9 @@ import failover
 from demo_game.play.host_change_text import NOT_SPLIT, list_names
 
 JOINING = "Joining the game that continued without you…"
+OTHER_IS_PAUSED = (
+    "Their game is paused. They can give it up and join you, or continue it so that you can join them."
+)
 
 
 class Split:
@@ -21,8 +24,14 @@ class Split:
 
     @property
     def generation(self) -> failover.Generation | None:
-        """The other game, or None if there is no split. If there are several, this is the one met first."""
-        return next((each.generation for each in self._met.values()), None)
+        """The other game, or None if there is no split. If there are several, a running one comes first."""
+        running_first = sorted(self._met.values(), key=lambda each: not each.has_host)
+        return next((each.generation for each in running_first), None)
+
+    @property
+    def can_rejoin(self) -> bool:
+        """Whether the other game is running, and so can admit this player."""
+        return any(each.has_host for each in self._met.values())
 
     @property
     def names(self) -> str:

@@ -269,11 +269,12 @@ def encode_order(order: Order) -> bytes:
     return encode(head) + encode(order.command)
 
 
-_MOVE_TAGS = frozenset(bytes([_KINDS.index(kind)]) for kind in (Attack, EndTurn, Surrender))
+_MOVES = (Attack, EndTurn, Surrender, Start, Rematch, Kick, AddBot, RemoveBot, SetOption)
+_MOVE_TAGS = frozenset(bytes([_KINDS.index(kind)]) for kind in _MOVES)
 
 
 def is_move_order(data: bytes) -> bool:
-    """Return whether the bytes start like an attack, an end of turn or a surrender. The rest is not decoded."""
+    """Return whether the bytes start like a move or a decision about the table. The rest is not decoded."""
     return data[:1] in _MOVE_TAGS
 
 

@@ -109,6 +109,7 @@ class Hexhold:
     def __init__(self, *observers: Observer) -> None:
         self._table = Table()
         self._observers = observers
+        self._was_move = False
 
     def apply(self, command: bytes, context: failover.Context) -> bytes:
         """Apply one encoded `Order` and return the encoded reply, which is `Accepted` or `Refused`."""
@@ -117,18 +118,32 @@ class Hexhold:
         self._table, reply = apply_order_untrusted(before, command, context.sender, now_ms, context.version)
         if context.version >= 2 and not before.host and self._table.host:
             self._table = replace(self._table, opened_by=self._table.host)
+        has_ended = before.phase is Phase.PLAY and self._table.phase is not Phase.PLAY
+        self._was_move = has_ended or (isinstance(reply, Accepted) and self.is_move(command, context.sender))
         entry = Applied(command, context, encode_reply(reply), before, self._table)
         for observer in self._observers:
             observer.applied(entry)
         return entry.reply
 
     def is_move(self, command: bytes, sender: bytes | None) -> bool:
-        """Return whether a command is something that a player chose to do in a match.
+        """Return whether a command is a player's move, or a decision about the table.
 
-        When two copies of the game meet, a side without such moves joins the other by itself. The host's commands,
-        including the bots' moves, do not count. Neither do lobby commands, chat and automatic commands.
+        The host's commands, including the bots' moves, do not count. Neither do chat and automatic commands.
         """
         return sender is not None and is_move_order(command)
+
+    def was_move(self) -> bool:
+        """Return whether the last command was an accepted move, or ended the match.
+
+        When two copies of the game meet, a player must agree before such a command is discarded.
+        """
+        return self._was_move
+
+    def scratch_copy(self) -> Hexhold:
+        """Return a state machine with the same table and no observers."""
+        scratch = Hexhold()
+        scratch._table = self._table
+        return scratch
 
     def migrate(self, version: int) -> None:
         """Do nothing: newer versions of the rules only add commands, so the state needs no migration."""

@@ -21,6 +21,7 @@ from demo_game.client.client import Client
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line
 from demo_game.client.host_changes import HostChange
+from demo_game.client.split import OTHER_IS_PAUSED
 from demo_game.play.host_change_text import WHY_WAIT, awaited_players
 from demo_game.play.network_text import WITH_OPTION, code_reach
 from demo_game.portability import stdin_is_terminal
@@ -232,5 +233,5 @@ def _status_lines(client: Client) -> list[str]:
         lines += [] if client.is_caught_up else [f"  {WHY_WAIT}"]
         lines.append("  Keep waiting, or type  alone  to continue from this computer's copy of the game.")
     if changes.split.text:
-        lines += [changes.split.text, HOW_TO_REJOIN]
+        lines += [changes.split.text, HOW_TO_REJOIN if changes.split.can_rejoin else f"  {OTHER_IS_PAUSED}"]
     return lines

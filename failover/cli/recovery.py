@@ -110,13 +110,16 @@ def restore(file: Path, source: Path, folder: Path | None) -> None:
 @member_options
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option(
-    "--accept-loss", is_flag=True, help="Continue even if this machine is known to lack acknowledged writes."
+    "--accept-loss",
+    is_flag=True,
+    help="Continue even if this machine lacks acknowledged writes, and discard them on the listed survivors.",
 )
 def recover(file: Path, at: str | None, yes: bool, accept_loss: bool) -> None:
     """Resume a cluster that has lost a majority of its machines for good.
 
     The member that you contact becomes the only member and the host. Other survivors rejoin it, and machines with
-    empty folders join as new members. Writes that this member never received are lost.
+    empty folders join as new members. Writes that this member never received are lost. A machine that has
+    such writes keeps them and stays apart, unless this command lists it.
 
     Make sure that the missing machines are off and stay off. If they are only unreachable, the cluster splits in
     two, and the command runs in both halves.
@@ -139,9 +142,15 @@ def recover(file: Path, at: str | None, yes: bool, accept_loss: bool) -> None:
         f"- If the other {len(plan['left_behind'])} members still have a host, the cluster splits in two, and the "
         "command runs in both halves."
     )
+    if plan["ahead"]:
+        extent = f", up to log index {plan['ahead_log_index']}" if "ahead_log_index" in plan else ""
+        click.echo(f"- {' and '.join(plan['ahead'])} will rejoin and give up later writes{extent}.")
     if not yes:
         click.confirm("Are the missing machines off for good?", abort=True)
-    done = json.loads(client.fetch("POST", "/recover?accept_loss=true" if accept_loss else "/recover", b""))
+    path = "/recover?accept_loss=true" if accept_loss else "/recover"
+    if accept_loss and "plan" in plan:  # a member with an older library has no such field
+        path += f"&plan={plan['plan']}"
+    done = json.loads(client.fetch("POST", path, b""))
     if not done["has_host"]:
         raise click.ClickException(f"{name} is continuing alone, but is not the host yet; check its log and disk")
     click.echo(f"{name} is the host. Start the replacement machines with empty folders.")

@@ -13,6 +13,7 @@ from failover.ids import LogIndex, MemberId
 from failover.net.lan.mdns import ZeroconfMdns
 from failover.net.peers import Peers
 from failover.net.sockets import CountsLosses, UdpTransport
+from failover.node.bootstrap.history_notes import stored_last_move
 from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.bootstrap.startup import StartupState
 from failover.node.bootstrap.storage_copies import IncarnationRecorder
@@ -86,6 +87,7 @@ class Components:
         self.replica = Replica(machine, surroundings.level)
         if stored.snapshot is not None:
             _restore(self.replica, stored.snapshot.last_index, storage)
+            self.replica.last_move_index = stored_last_move(storage, stored.snapshot)
         core = Core(
             me,
             timing=_with_integer_counts(settings.timing),

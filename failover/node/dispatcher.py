@@ -23,6 +23,7 @@ from failover.messages import (
     LinkReport,
     PresenceAck,
     PresenceReport,
+    RejoinRequest,
     ShortCodeState,
 )
 from failover.node.components import Components
@@ -228,6 +229,8 @@ class Dispatcher:
         cluster's history).
         """
         if isinstance(message, JoinRequest):
+            if isinstance(message, RejoinRequest):
+                self._components.meetings.on_rejoin_request(sender)
             self._components.joiners.on_request(sender, message)
         elif isinstance(message, Lineage) and self._components.meetings.is_relative(sender):
             self._components.meetings.on_lineage(sender, message)

@@ -138,16 +138,23 @@ class Resumed:
 
 @dataclass(frozen=True)
 class Split:
-    """Other players are running their own copy of this game, and both sides have made moves.
+    """Other players have their own copy of this game, and neither side can join the other without losing moves.
 
-    This can follow `Room.continue_alone`. The copies are never merged. Let the player keep playing, or call
-    `Room.rejoin` to give up this copy. The other side gets the same choice.
+    This can follow `Room.continue_alone`, and either copy may be paused. The copies are never merged. Let the
+    player keep this copy, or call `Room.rejoin` to give it up.
     """
 
     others: tuple[str, ...]
     """The names of the players in the other game. The event is repeated if they change."""
+    can_rejoin: bool = True
+    """False while the other game is paused, and so cannot admit this player. The event is repeated on a change."""
 
     def __str__(self) -> str:
+        if not self.can_rejoin:
+            return (
+                f"The game has split: the copy of {', '.join(self.others)} has moves that yours lacks, and is "
+                "paused. They can give it up and join you, or continue it so that you can join them."
+            )
         return (
             f"The game has split: {', '.join(self.others)} continued separately. To play together again, one side "
             "must give up its moves and join the other."
@@ -167,9 +174,12 @@ class MovesDiscarded:
     """This player has joined a copy of the game that lacks some of the moves that this computer had."""
 
     count: int
-    """The number of moves. It omits any that only a snapshot contains, so it can be 0."""
+    """The number of moves. It omits other play and moves that only a snapshot contains, so it can be 0."""
     path: str
-    """The file in which the moves were saved. It is deleted with the saved room."""
+    """The file in which the moves were saved. It is deleted with the saved room.
+
+    To open the whole game again, use `saved_rooms(game, given_up=True)`.
+    """
 
     def __str__(self) -> str:
         moves = {0: "Some moves were", 1: "1 move was"}.get(self.count, f"{self.count} moves were")

@@ -68,7 +68,7 @@ class Reader:
     def __init__(self, schema: Schema, inbox: Inbox) -> None:
         self._schema, self._inbox = schema, inbox
         self.frame = Frame(schema, RoomState(), None)
-        self._run = 0
+        self.run = 0
         self._events: deque[tuple[int, RoomEvent]] = deque(maxlen=EVENTS_MAX)
         """Each event with the `RoomState.stage` that it begins, or 0 if it begins none."""
         self._has_changed = self._has_warned = False
@@ -76,14 +76,14 @@ class Reader:
     def advance(self, room: RoomState, me: bytes, run: int = 0) -> None:
         """Show a later state. Revisions are comparable only between states with the same `run`."""
         shown = self.frame.room
-        if (room.revision, run) == (shown.revision, self._run):
+        if (room.revision, run) == (shown.revision, self.run):
             return
         stage = shown.stage
         for event in changes(shown, room, me):
             if isinstance(event, PhaseChanged):
                 stage = 2 * room.match if event.phase == "playing" else stage | 1
             self._events.append((stage if isinstance(event, PhaseChanged) else 0, event))
-        self.frame, self._run, self._has_changed = Frame(self._schema, room, room.find(me)), run, True
+        self.frame, self.run, self._has_changed = Frame(self._schema, room, room.find(me)), run, True
 
     def take(self) -> tuple[list[RoomEvent], list[StateChanged]]:
         """Return the events since the last call, and separately a `StateChanged` if the frame has advanced."""

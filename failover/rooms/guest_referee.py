@@ -4,9 +4,10 @@
     ["join", token_hash, address, unix_time, code, name]
     ["guest", token_hash, address, unix_time, number, call_id, command]
 
-In "guest", `command` is one of a player's commands, or `["leave"]`. The value of the reply is the guest's last
-call afterwards, as `[number, call_id, reply]`, or None if the token is unknown. A call and its record are one
-change, so a retry through any member, under any host, finds the record and runs nothing.
+In "guest", `command` is one of a player's commands, `["leave"]`, or `["outdated"]` in place of a call that was
+chosen in another copy of the game. The value of the reply is the guest's last call afterwards, as
+`[number, call_id, reply]`, or None if the token is unknown. A call and its record are one change, so a retry
+through any member, under any host, finds the record and runs nothing.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ GUESTS_MAX = 56
 RECLAIM_S = 600.0
 """How long after a guest's last call the seat can be reclaimed by name from another IP address."""
 WRONG_CODE = "This code is not valid. Scan the QR code again."
+OUTDATED = "That was chosen in another copy of the game, so it had no effect."
 _GUEST_CALL = encode(["guest", *[0] * 6])[:-6]
 
 
@@ -74,6 +76,8 @@ class GuestReferee(Referee):
             case ["leave"] if player.is_guest:
                 self._remove_guest(player)
                 return None
+            case ["outdated"]:
+                raise InvalidMove(OUTDATED)
             case ["ban", bytes(target)] if player.is_owner:
                 person = self._room.find(target)
                 if player.is_guest and person is not None and not person.is_guest:

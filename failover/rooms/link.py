@@ -35,6 +35,7 @@ from failover.rooms.events import (
 )
 from failover.rooms.frame import EVENTS_MAX
 from failover.rooms.game import InvalidMove
+from failover.rooms.guest_referee import OUTDATED
 from failover.rooms.host import TICK_S
 from failover.rooms.live import LiveValues
 from failover.rooms.machine import NOT_APPLIED, TICK, TICK_AS_WATCHER, RoomView, Signal, count_discarded
@@ -65,6 +66,8 @@ class Call:
     command: list[Any]
     reply: Reply[Any]
     load: Callable[[object], object]
+    run: int = 0
+    """The `Link._runs` of the state that the player was looking at, or 0 if there was none."""
 
 
 class Link:
@@ -83,8 +86,10 @@ class Link:
         """
         self._runs = 0
         """How many members this link has served. Each may have a different history, with unrelated revisions."""
+        self._discarded_run = 0
+        """The last of those members whose play was discarded."""
         self.split: tuple[failover.GenerationMet, ...] = ()
-        """The players who are running their own copy of the game."""
+        """The players who have their own copy of the game. Those whose copy is running come first."""
         self.events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
         self.paused: Paused | None = None
         self._met_names: tuple[str, ...] = ()
@@ -319,14 +324,21 @@ class Link:
                 others = (each for each in self.split if each.member != event.member)
                 self._set_split((*others, event) if event.is_split else tuple(others))
             case failover.Rejoined() if event.kept_in:
+                if event.had_play:
+                    self._discarded_run = self._runs - 1
                 self.notify(MovesDiscarded(count_discarded(event.kept_in, event.kept_entries), event.kept_in))
             case failover.Stopped():
                 self._set_split(())
 
     def _set_split(self, split: tuple[failover.GenerationMet, ...]) -> None:
-        before, self.split = self.split, split
-        if split != before:
-            self.notify(Split(tuple(each.name for each in split)) if split else SplitEnded())
+        before = self.split
+        self.split = tuple(sorted(split, key=lambda each: not each.has_host))
+        if self.split == before:
+            return
+        if self.split:
+            self.notify(Split(tuple(each.name for each in self.split), can_rejoin=self.split[0].has_host))
+        else:
+            self.notify(SplitEnded())
 
     def _pause(self, missing: tuple[str, ...]) -> None:
         paused = Paused(missing)
@@ -353,7 +365,15 @@ class Link:
         while True:
             while not self._calls:
                 await self.changed.wait()
-            await self._send_next(member)
+            if self._is_outdated(call := self._calls[0]):
+                self.reject(call.name, call.reply, InvalidMove(OUTDATED))
+                self._forget(1)
+            else:
+                await self._send_next(member)
+
+    def _is_outdated(self, call: Call) -> bool:
+        """Return whether the player chose a call while looking at play that has been discarded since."""
+        return 0 < call.run <= self._discarded_run
 
     async def _enter(self, member: Member[RoomView]) -> bool:
         """Ask to enter the room, and return whether this player is in it. See `Proposer.answer`."""
@@ -372,7 +392,9 @@ class Link:
         """Return the first call, and if that is a move, the moves after it that fit into the same request."""
         with self._lock:
             calls = list(itertools.islice(self._calls, BATCH_MAX if can_batch else 1))
-        moves = list(itertools.takewhile(lambda call: call.command[0] == "move", calls))
+        moves = list(
+            itertools.takewhile(lambda call: call.command[0] == "move" and not self._is_outdated(call), calls)
+        )
         sizes = itertools.accumulate(len(call.command[-1]) + len(call.name.encode()) for call in moves)
         return moves[: sum(size <= PAYLOAD_MAX for size in sizes)] or calls[:1]
 

@@ -2,8 +2,8 @@
 
 A change is the CBOR array `[base, delta, reply, move]`. The delta applies to the encoded room of revision `base`,
 or to no bytes if `base` is None. `move` is the player's move that caused the change, if any, or the list of a
-batch's moves. It only serves as a record, for example in a file of discarded moves. A change can be larger than a
-command, so it is sent in parts:
+batch's moves. It only serves as a record, for `play` and for a file of discarded moves. A change can be larger
+than a command, so it is sent in parts:
 
     kind (1 byte)       PART for every part but the last; then MOVE for a player's move, or else CHANGE
     offset (4 bytes)    the part's position in the change; 0 discards the parts that an earlier host left
@@ -27,7 +27,7 @@ import base64
 import hashlib
 import json
 from collections import deque
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -41,6 +41,7 @@ from failover.rooms.codes import is_same_name
 from failover.rooms.conversion import Mismatch, decode_untrusted, encode
 from failover.rooms.delta import diff, patch_untrusted
 from failover.rooms.event_log import EventLog
+from failover.rooms.play import count_accepted, is_play
 from failover.rooms.referee import MOVE_PREFIX, OnBug, log_bug
 from failover.rooms.schema import GAME_VERSION_MAX, STATE_MAX, Schema
 from failover.rooms.state import ROOM, RoomState
@@ -99,12 +100,21 @@ def is_change(command: bytes) -> bool:
 
 def count_discarded(path: str, entries: int) -> int:
     """Return how many moves a file of discarded log entries holds. That is more than `entries` with batches."""
-    with suppress(OSError, ValueError, MalformedBytes), Path(path).open(encoding="utf-8") as lines:
+    with suppress(OSError, ValueError), Path(path).open(encoding="utf-8") as lines:
         for line in lines:
             command = base64.b64decode(json.loads(line).get("command", ""))
-            if command.startswith(MOVE + bytes(4)) and type(moves := decode_untrusted(command[5:])[-1]) is list:
-                entries += len(moves) - 1
+            entries += _count_moves(command) - 1
     return entries
+
+
+def _count_moves(command: bytes) -> int:
+    """Return how many accepted moves a command holds, or 1 if the command alone does not show that."""
+    if command.startswith(MOVE + bytes(4)):
+        with suppress(MalformedBytes):
+            match decode_untrusted(command[5:]):
+                case [_, _, bytes(reply), moves]:
+                    return count_accepted(moves, reply)
+    return 1
 
 
 def version_refusal(room_version: int, joiner_version: int) -> str:
@@ -148,6 +158,10 @@ class RoomView:
     events: EventLog
     is_current: bool
     """Whether the members have agreed on this library's protocol, so that all commands can be used."""
+    generation: bytes
+    """The generation of the last command."""
+    last_revisions: Mapping[bytes, int]
+    """For each generation whose commands this member has applied, the last revision that this history includes."""
 
 
 class RoomMachine:
@@ -163,6 +177,10 @@ class RoomMachine:
         self._index, self._rejected = 0, deque([0], maxlen=REJECTED_KEPT)
         self._encoded, self._parts = b"", bytearray()
         self._events, self._cluster_version = EventLog(), 0
+        self._schema = schema
+        self._generation = b""
+        self._last_revisions: dict[bytes, int] = {}
+        self._was_move = False
         self.room = RoomState()
         self.legacy = legacy.LegacyReferee(schema, on_bug)
         self.application_id, self.oldest_version = self._game.id, self._game.version
@@ -198,6 +216,8 @@ class RoomMachine:
     def apply(self, command: bytes, context: Context) -> bytes:
         """Apply a command, and return its reply."""
         self._index, self._cluster_version, reply = context.index, context.version, NOT_APPLIED
+        before = self.room
+        self._was_move = False
         if is_change(command) and context.version >= CHANGES_VERSION:
             with suppress(MalformedBytes, Mismatch):
                 reply = self._apply_part(command)
@@ -205,7 +225,11 @@ class RoomMachine:
                 self._rejected.append(context.index)
         elif self.room.is_legacy:
             self.room, reply = self.legacy.apply(self.room, command, context)
+            self._was_move = command.startswith(MOVE_PREFIX) and count_accepted(command, reply) > 0
+        self._was_move = self._was_move or is_play(before, self.room, is_requested=context.sender is not None)
         self.room = replace(self.room, time=context.time)
+        self._generation = context.epoch.generation
+        self._last_revisions[self._generation] = self.room.revision
         return reply
 
     def _apply_part(self, command: bytes) -> bytes:
@@ -217,16 +241,31 @@ class RoomMachine:
             return b""
         data, self._parts = bytes(self._parts), bytearray()
         match decode_untrusted(data):
-            case [base, list(delta), bytes(reply), _] if base in (None, self.room.revision) and len(reply) < 2**16:
+            case [base, list(delta), bytes(reply), moves] if (
+                base in (None, self.room.revision) and len(reply) < 2**16
+            ):
                 encoded = patch_untrusted(b"" if base is None else self._encoded, delta, ROOM_SIZE_MAX)
                 before, self.room, self._encoded = self.room, _decode_room_untrusted(encoded), encoded
                 self._events.on_change(before, self.room, self._index)
+                self._was_move = count_accepted(moves, reply) > 0
                 return reply
         return NOT_APPLIED
 
     def is_move(self, command: bytes, sender: bytes | None) -> bool:
-        """Return whether a command is a player's move. Ticks, presence, lobby commands and bots do not count."""
-        return sender is not None and command.startswith((MOVE, MOVE_PREFIX))
+        """Return whether a command belongs in a file of discarded moves."""
+        return sender is not None and command.startswith((MOVE, MOVE_PREFIX)) and _count_moves(command) > 0
+
+    def was_move(self) -> bool:
+        """Return whether the last command was play."""
+        return self._was_move
+
+    def scratch_copy(self) -> RoomMachine:
+        """Return a state machine with the same room, whose changes nothing observes."""
+        scratch = RoomMachine(self._schema, on_bug=lambda name, error: None)
+        scratch.room = self.room
+        scratch._encoded = self._encoded
+        scratch._parts = self._parts.copy()
+        return scratch
 
     def view(self) -> RoomView:
         """Return the current state. The library calls this after each batch of commands."""
@@ -246,6 +285,8 @@ class RoomMachine:
             self._rescheduled,
             self._events,
             is_current,
+            self._generation,
+            self._last_revisions,
         )
 
     def snapshot(self) -> Iterator[bytes]:

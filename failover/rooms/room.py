@@ -184,7 +184,7 @@ class Room(Generic[View, Lobby, Live]):
 
     @property
     def is_split(self) -> bool:
-        """Whether other players are running their own copy of this game; see `Split`."""
+        """Whether other players have their own copy of this game; see `Split`."""
         return bool(self._link.split)
 
     @property
@@ -355,8 +355,8 @@ class Room(Generic[View, Lobby, Live]):
     def continue_alone(self) -> Reply[None]:
         """End a pause without the missing players, who count as disconnected until they return.
 
-        Any moves that only the missing players received are lost. If those players also keep playing, both sides
-        get a `Split` event when they meet again.
+        This copy lacks any moves that only the missing players received. They keep those, and any that they make
+        later, so both sides may get a `Split` event when they meet again.
         """
         if not self.is_paused:
             return self._rejected("continue_alone", "The game is not paused.")
@@ -367,10 +367,16 @@ class Room(Generic[View, Lobby, Live]):
     def rejoin(self) -> Reply[None]:
         """End a `Split` by giving up this copy of the game, and joining that of the first player in the event.
 
-        This player gets their seat back. `MovesDiscarded` then reports the moves that only this copy had.
+        This player gets their seat back. `MovesDiscarded` then reports the moves that only this copy had, and
+        moves that are still waiting to be sent are rejected. This copy may be paused, but the other one must be
+        running. The other players on this side decide for themselves.
         """
         if not (split := self._link.split):
             return self._rejected("rejoin", "The game is not split.")
+        if not split[0].has_host:
+            return self._rejected(
+                "rejoin", f"{split[0].name}'s game is paused. You can join it once it continues."
+            )
 
         async def rejoin(member: Member[Any]) -> None:
             member.rejoin(split[0].generation)
@@ -413,7 +419,7 @@ class Room(Generic[View, Lobby, Live]):
         self, name: str, command: list[object], load: Callable[[object], object] = lambda _: None
     ) -> Reply[Any]:
         reply: Reply[Any] = Reply(self._refresh)
-        self._link.send(Call(name, command, reply, load))
+        self._link.send(Call(name, command, reply, load, self._reader.run))
         return reply
 
     def _rejected(self, name: str, reason: str) -> Reply[Any]:

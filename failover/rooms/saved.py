@@ -5,6 +5,9 @@ them. An empty file, `NAME.hidden`, keeps a room out of those menus.
 
 Other players may be unable to resume without this copy, which can hold the only vote and the latest moves. So a
 room that has expired, or that the player left without the others' confirmation, is only hidden at first.
+
+A game that the player gave up is an archive, `NAME.db.left-*.archive`. It outlasts the room, together with the
+summary, and becomes a room of its own when it is resumed.
 """
 
 from __future__ import annotations
@@ -24,6 +27,7 @@ from typing import Any
 import platformdirs
 
 from failover import StorageFailed
+from failover.node.bootstrap.archives import Archive, archives_in
 from failover.rooms.codes import key_of
 from failover.rooms.game import Game
 from failover.rooms.schema import schema_of
@@ -32,6 +36,8 @@ log = logging.getLogger("failover")
 
 LISTED_S = 30 * 86_400
 HIDDEN_S = 365 * 86_400
+ORPHANS_MAX = 16
+"""How many archives are kept for each game after their rooms have been deleted."""
 FOLDER_VARIABLE = "FAILOVER_ROOMS"
 
 
@@ -64,7 +70,7 @@ class Summary:
     """The `key_of` every code and ticket that is known to have led to the room."""
 
 
-def saved_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
+def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedRoom]:
     """Return this game's rooms that can be resumed on this computer, newest first.
 
     The list includes rooms that an earlier `Game.version` saved, and rooms that another process has open. A room
@@ -73,13 +79,52 @@ def saved_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
 
     The rooms are kept in the user's data directory, or in the folder that the environment variable
     `FAILOVER_ROOMS` names.
+
+    Args:
+        game: Your `Game` subclass.
+        given_up: List the copies with moves that were given up for another copy instead, as with `Room.rejoin`.
+            Resuming one turns it into an ordinary saved room, with a new code.
     """
     schema_of(game)
+    if given_up:
+        return _given_up_rooms(game)
     return [
         SavedRoom(path, summary.name, summary.players, summary.code, used_at)
         for used_at, path, summary in all_rooms(game)
         if summary.version <= game.version and not _marker(path).exists()
     ]
+
+
+def _given_up_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
+    rooms = []
+    for archive in _played_archives(_folder(game)):
+        summary = read_summary(archive.storage)
+        if summary is not None and summary.version <= game.version:
+            with suppress(OSError):  # another process resumed the archive meanwhile
+                rooms.append(
+                    SavedRoom(archive.path, summary.name, summary.players, "", archive.path.stat().st_mtime)
+                )
+    return sorted(rooms, key=lambda room: room.saved_at, reverse=True)
+
+
+def _played_archives(folder: Path) -> list[Archive]:
+    return [each for each in archives_in(folder) if each.has_play]
+
+
+def unarchived(game: type[Game[Any]], room: SavedRoom) -> Path:
+    """Return the storage file of a saved room. If the room is an archive, turn it into an ordinary room first."""
+    archive = next((each for each in archives_in(room.path.parent) if each.path == room.path), None)
+    if archive is None:
+        return room.path
+    path = _unused_path(room.path.parent)
+    write_summary(path, Summary(game.version, room.name, room.players))
+    try:
+        archive.path.rename(path)
+    except OSError as error:
+        raise StorageFailed(f"cannot resume {archive.path}: {error.strerror}") from None
+    if not archive.storage.exists():
+        delete(archive.storage)
+    return path
 
 
 def all_rooms(game: type[Game[Any]]) -> list[tuple[float, Path, Summary]]:
@@ -116,6 +161,10 @@ def new_path(game: type[Game[Any]]) -> Path:
                 delete(path)
             elif unused_s > LISTED_S:
                 set_hidden(path, True)
+    return _unused_path(folder)
+
+
+def _unused_path(folder: Path) -> Path:
     return folder / f"{secrets.token_hex(8)}.db"
 
 
@@ -144,8 +193,24 @@ def set_hidden(path: Path, is_hidden: bool) -> None:
 
 
 def delete(path: Path) -> None:
-    """Delete all files of a room. A file that cannot be deleted now is deleted when it expires."""
-    for file in _files(path):
+    """Delete a room, but not the games that were given up in it.
+
+    A file that cannot be deleted now is deleted when it expires.
+    """
+    _delete_files(path)
+    orphans = [each for each in _played_archives(path.parent) if not each.storage.exists()]
+    with suppress(OSError):  # another process is deleting them too
+        orphans.sort(key=lambda each: each.path.stat().st_mtime)
+        for archive in orphans[:-ORPHANS_MAX]:
+            archive.path.unlink()
+            _delete_files(archive.storage)
+
+
+def _delete_files(path: Path) -> None:
+    kept = {each.path for each in _played_archives(path.parent) if each.storage == path}
+    if kept:
+        kept.add(path.with_suffix(".json"))
+    for file in set(_files(path)) - kept:
         with suppress(OSError):
             file.unlink()
 

@@ -15,6 +15,7 @@ import trio
 
 import failover
 from failover import BadTicket, Member, StorageInUse, Superseded
+from failover.node.bootstrap.archives import archive_storage
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms import codes, log_filter, saved
 from failover.rooms.game import has_guests
@@ -203,8 +204,9 @@ class Session:
         if isinstance(target, SavedRoom):
             if not target.path.exists():
                 raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
-            known = saved.read_summary(target.path) or Summary(self._schema.game.version, self._name)
-            return await self._reopen(stack, target.path, known)
+            path = saved.unarchived(type(self._schema.game), target)
+            known = saved.read_summary(path) or Summary(self._schema.game.version, self._name)
+            return await self._reopen(stack, path, known)
         if target is None:
             return await self._open_new(stack, None)
         rooms = saved.all_rooms(type(self._schema.game))
@@ -240,7 +242,10 @@ class Session:
         member = await self._open_new(stack, ticket)
         for path in removed_from:  # the new copy takes over the codes, which would otherwise lead to a dead end
             self._save_summary(*mine[path].keys)
-            saved.delete(path)
+            # The player may have been removed by another copy of the game, which lacks this one's moves.
+            with suppress(failover.FailoverError):
+                archive_storage(path, self._surroundings.entropy)
+                saved.delete(path)
         return member
 
     async def _open_new(self, stack: AsyncExitStack, ticket: str | None) -> Member[RoomView]:

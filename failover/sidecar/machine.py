@@ -227,8 +227,8 @@ class SidecarMachine:
         return self._service.apply(command, context)
 
     def is_move(self, command: bytes, sender: failover.MemberId | None) -> bool:
-        """Return whether a player requested the command. Digests and the host's own commands are not moves."""
-        return sender is not None and command[0] != DIGEST
+        """Return whether a command is play. The game's commands are opaque, so only digests are not."""
+        return command[0] != DIGEST
 
     def view(self) -> ServiceView:
         """Return a view of the state of the embedded `ServiceMachine`.

@@ -98,6 +98,10 @@ class ClientSessions:
         """Discard the session of a member that has left. This is safe because member ids are never reused."""
         self._sessions.pop(member, None)
 
+    def session_of(self, member: MemberId) -> int:
+        """Return the session of a member's latest request, or 0 if it has sent none."""
+        return self._sessions[member].session if member in self._sessions else 0
+
     def dump(self) -> list[object]:
         """Return the table as plain values in a deterministic order, for a snapshot."""
         return [

@@ -33,7 +33,10 @@ stays intact, so the members can resume once the program has been fixed.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+import copy
+import logging
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
 
 from failover.errors import ApplyFailed
 from failover.ids import NO_GENERATION, Epoch, LogIndex, Term
@@ -60,7 +63,16 @@ from failover.state.snapshot_format import chained, framed, unframed_untrusted
 from failover.state.snapshot_tables import dump_cluster_info, read_untrusted, versions_in_untrusted
 from failover.state.state_machine import Context, StateMachine, WitnessMachine
 
+log = logging.getLogger("failover")
+
 DIGEST_SIZE_MAX = 32
+
+
+class _Stateless(WitnessMachine):
+    """Stands in for a state machine that recognizes a move without applying it."""
+
+    def __init__(self, machine: StateMachine) -> None:
+        self.is_move = getattr(machine, "is_move", None)
 
 
 class Replica:
@@ -73,6 +85,8 @@ class Replica:
 
         The arguments are the action that was applied, the old metadata and the new metadata.
         """
+        self.on_fork: Callable[[NewGeneration], None] = lambda _: None
+        """Called after the first record of a generation has been applied."""
         self.is_witness = isinstance(machine, WitnessMachine)
         """Whether this member is a witness, which keeps no application state."""
         self.versions = versions.versions_of(machine, level)
@@ -98,12 +112,11 @@ class Replica:
         self.last_move_index = LogIndex(0)
         """The index of the last entry that would be missed if this history were given up for another generation.
 
-        Besides moves, that includes admitting a newcomer and removing a member. It covers only the entries after
-        `restored_index`, because snapshots do not store it.
+        Besides moves, that includes admitting a newcomer and removing a member. After `restore`, it is the
+        snapshot's index, because any entry in a snapshot may have been a move.
         """
-        self.restored_index = LogIndex(0)
-        """The index of the last snapshot that was restored."""
-        self._defines_moves = hasattr(machine, "is_move")
+        self._judges_outcomes = hasattr(machine, "was_move") and hasattr(machine, "scratch_copy")
+        self._defines_moves = self._judges_outcomes or hasattr(machine, "is_move")
         self._epoch = Epoch(NO_GENERATION, Term(0))
         """The epoch in which the last applied command was proposed.
 
@@ -139,11 +152,41 @@ class Replica:
         if isinstance(record, NewGeneration):
             assert self.cluster_info is not None
             self.cluster_info = self.cluster_info.after_fork(record)
+            self.on_fork(record)
         elif isinstance(record, Founding):
             founded = ClusterInfo.founded(record)
             self._adopt_version(entry.index, self.versions.oldest, founded)
             self.cluster_info = founded
         return None
+
+    def preview_moves(self, entries: Sequence[Entry]) -> list[LogIndex]:
+        """Return the indexes of the moves among the next entries, which need not be committed.
+
+        The entries are applied to a copy of this replica. One that cannot be applied counts as a move, and so do
+        all later ones.
+        """
+        moves = []
+        previewed = 0
+        try:
+            scratch = self._scratch_copy()
+            for entry in entries:
+                scratch.apply(entry)
+                previewed += 1
+                if scratch.last_move_index == entry.index:
+                    moves.append(entry.index)
+        except Exception:
+            log.warning("cannot tell which log entries are moves, so all of them count", exc_info=True)
+        return moves + [entry.index for entry in entries[previewed:]]
+
+    def _scratch_copy(self) -> Replica:
+        machine: Any = self.machine
+        scratch = copy.copy(self)
+        scratch.machine = machine.scratch_copy() if self._judges_outcomes else _Stateless(machine)
+        scratch.client_sessions = copy.deepcopy(self.client_sessions)
+        scratch.idempotency_table = copy.deepcopy(self.idempotency_table)
+        scratch.on_action = lambda *_: None
+        scratch.on_fork = lambda _: None
+        return scratch
 
     def refresh_view(self) -> None:
         """Store a fresh view of the state machine in `self.view`. Call this once after each batch of entries."""
@@ -214,7 +257,7 @@ class Replica:
         # replacing the shared secrets, even if a removed member knows them. False is safe: at worst, the host
         # replaces the secrets unnecessarily.
         self.only_evictions_since_rotation = False
-        self.applied_index, self.restored_index, self._cached_digest = index, index, None
+        self.applied_index, self.last_move_index, self._cached_digest = index, index, None
         self.refresh_view()
 
     def _apply_once(self, entry: Entry, record: AppCommand | KeyedCommand | SystemCommand) -> bytes | None:
@@ -274,9 +317,16 @@ class Replica:
                 )
         except Exception as error:
             raise ApplyFailed(entry.index, f"{type(error).__name__}: {error}") from error
-        if not self._defines_moves or is_move(self.machine, entry.index, record):
+        if not self._defines_moves or self._was_move(entry.index, record):
             self.last_move_index = entry.index
         return reply
+
+    def _was_move(self, index: LogIndex, record: AppCommand | KeyedCommand) -> bool:
+        if not self._judges_outcomes:
+            return is_move(self.machine, index, record)
+        machine: Any = self.machine
+        with wrap_machine_errors("was_move", index):
+            return bool(machine.was_move())
 
     def _apply_action(self, index: LogIndex, record: SystemCommand) -> bytes:
         action, before = self.kinds.action(record.action), self.cluster_info

@@ -31,6 +31,8 @@ from failover.state.log_records import (
     Versions,
 )
 
+CLUSTER_AT = 2
+"""The position of the cluster metadata among a snapshot's tables."""
 VERSION_AT, LEVEL_AT = 9, 10
 """The positions of the fields `version` and `level` in a snapshot's array of cluster metadata.
 
@@ -98,7 +100,7 @@ def versions_in_untrusted(values: list[Any]) -> tuple[int, int]:
 
     Raises MalformedBytes if either version is missing or invalid.
     """
-    cluster = values[2] if len(values) > 2 else None
+    cluster = values[CLUSTER_AT] if len(values) > CLUSTER_AT else None
     if type(cluster) is not list or len(cluster) <= LEVEL_AT:
         raise MalformedBytes("the cluster metadata in the snapshot is missing or invalid")
     version, level = cluster[VERSION_AT], cluster[LEVEL_AT]

@@ -94,11 +94,15 @@ class StateMachine(Protocol[View]):
     - `refuse_joiner(name: str, oldest_version: int, version: int) -> str | None`: like `refuse_join`, for a
       decision that depends on the joiner's name or on the versions that it supports. It is called first.
 
-    After `continue_alone`, a side that has confirmed no move joins the other side's game by itself (see
-    docs/low-level/quorum-loss.md). Every command counts as a move, unless you define this method:
+    After `continue_alone`, a member joins the other side's game by itself only if that loses no move (see
+    docs/low-level/quorum-loss.md). Every command counts as a move, unless you define these methods:
 
     - `is_move(command: bytes, sender: MemberId | None) -> bool`: return False for commands that no player would
       miss, such as clock ticks and presence updates. The result must depend only on the arguments.
+    - `was_move() -> bool` and `scratch_copy() -> StateMachine`: define both if the outcome matters, as with a
+      rejected move or a tick that ends the match. `was_move` judges the command that was just applied, in place of
+      `is_move`. `scratch_copy` returns an instance with the same state and no side effects, on which the library
+      tries out commands that may not be committed.
     """
 
     def apply(self, command: bytes, context: Context) -> bytes:

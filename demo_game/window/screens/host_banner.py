@@ -54,12 +54,15 @@ class Banner:
 
 def choose_banner(changes: HostChanges, now: float, table: Table) -> Banner | None:
     """Return the banner to show, or None if there is nothing to report."""
+    options = ("split", "Options (J)")
     if (lost := changes.quorum) is not None:
         awaited, names = awaited_players(lost), lost.missing
         if len(names) > NAMES_MAX:
             needed = players_needed(lost)
             awaited, names = "1 player" if needed == 1 else f"{needed} players", ()
         alone = ("alone", "Continue alone (C)")
+        if changes.split.generation is not None:
+            return Banner("alone", "Paused and split from {}", (changes.split.names,), (options, alone))
         if changes.chose_to_wait:
             return Banner("alone", f"Waiting for {awaited}…", names, (alone,))
         return Banner("alone", f"Waiting for {awaited} to reconnect", names, (("wait", "Wait (W)"), alone))
@@ -69,7 +72,7 @@ def choose_banner(changes: HostChanges, now: float, table: Table) -> Banner | No
     if changes.recent and now < changes.recent[-1].at + BANNER_S:
         return Banner("moved", *changes.announcement(changes.recent[-1], table))
     if changes.split.generation is not None:
-        return Banner("alone", "The game has split from {}", (changes.split.names,), (("split", "Options (J)"),))
+        return Banner("alone", "The game has split from {}", (changes.split.names,), (options,))
     return Banner("alone", "{}", (changes.note,)) if changes.note else None
 
 

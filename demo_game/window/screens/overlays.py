@@ -9,6 +9,7 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
+from demo_game.client.split import OTHER_IS_PAUSED
 from demo_game.play.host_change_text import NOT_SPLIT
 from demo_game.rules.palette import AMBER, QUIET
 from demo_game.table.commands import Surrender
@@ -254,6 +255,7 @@ class SplitCard(Card):
     def fill(self, page: Page, box: Box) -> None:
         client = self.context.client
         is_split = client is not None and client.host_changes.split.generation is not None
+        can_rejoin = client is not None and client.host_changes.split.can_rejoin
         if client is not None and is_split:
             names = page.truncated(client.host_changes.split.names, 16.0, 330)
             text = f"{names} continued separately. To play together again, one side must give up its game."
@@ -262,12 +264,14 @@ class SplitCard(Card):
                 "If you join them, the moves made here since the split are discarded and saved in a file. "
                 "If you keep playing, you can still join them later."
             )
+            if not can_rejoin:
+                text = OTHER_IS_PAUSED
             page.paragraph(text, Box(box.x, y + 12, box.width, 72), 16.0, AMBER)
         else:
             page.paragraph(NOT_SPLIT, Box(box.x, box.y, box.width, 72))
         middle = box.bottom - 52
         page.button("play on", Box(box.x, middle, 250, 54), "Keep playing", kind="main")
-        page.button("rejoin", Box(box.right - 250, middle, 250, 54), "Join their game", enabled=is_split)
+        page.button("rejoin", Box(box.right - 250, middle, 250, 54), "Join their game", enabled=can_rejoin)
 
     def act(self, name: str) -> None:
         if name == "rejoin" and self.context.client is not None:

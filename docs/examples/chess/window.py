@@ -131,6 +131,9 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
             self.build_moves(match.moves, MOVE_ROWS if room.phase == "playing" else 3)
         if room.is_closed:
             self.headline("The room is closed.")
+        elif room.is_paused and room.is_split:
+            self.headline("The game has split.")
+            self.buttons(BOARD_Y, {"Continue alone": room.continue_alone, "Join the other side": room.rejoin})
         elif room.is_paused or room.phase == "connecting":
             self.headline("Waiting for the others.")
             self.buttons(BOARD_Y, {"Continue alone": room.continue_alone, "Leave": self.leave})

@@ -151,6 +151,8 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         room = self.room
         if room.is_closed:
             return "The room is closed", ""
+        if room.is_paused and room.is_split:
+            return "The game has split", "Press C to continue alone, or J to join the other side."
         if room.is_paused:
             return "Paused", "Wait for the others, or press C to continue alone."
         if room.is_split:

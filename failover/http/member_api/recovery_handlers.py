@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import AsyncGenerator, Iterator
 
 import trio
@@ -39,8 +40,12 @@ async def recover(app: AppState, request: Request, _: str) -> Response:
         raise HttpError(
             409, f"{' and '.join(ahead)} received later writes; recover there, or pass accept_loss=true"
         )
+    logs_ahead = app.member.loss().logs_ahead
+    if "plan" in request.query and request.query["plan"] != _plan_id(logs_ahead):
+        raise HttpError(409, "the survivors or their writes have changed since they were listed; try again")
     try:
-        return _describe(app, await app.member.continue_alone(accept_loss=accept_loss))
+        give_up = logs_ahead if accept_loss else ()
+        return _describe(app, await app.member.continue_alone(accept_loss=accept_loss, give_up=give_up))
     except failover.LossNotAccepted:
         lost = app.member.loss().entries
         raise HttpError(
@@ -48,6 +53,11 @@ async def recover(app: AppState, request: Request, _: str) -> Response:
         ) from None
     except failover.Refused as error:
         raise HttpError(409, str(error).replace("wait for QuorumLost", "try again in a few seconds")) from None
+
+
+def _plan_id(logs_ahead: tuple[failover.LogEnd, ...]) -> str:
+    """Return a value that changes if a recovery would give up other writes."""
+    return hashlib.sha256(repr(logs_ahead).encode()).hexdigest()[:16]
 
 
 def _names_ahead(app: AppState, loss: failover.Loss) -> list[str]:
@@ -66,5 +76,7 @@ def _describe(app: AppState, loss: failover.Loss) -> Response:
             "entries_lost": loss.entries,
             "left_behind": [member.hex() for member in loss.left_behind],
             "ahead": _names_ahead(app, loss),
+            "ahead_log_index": max((each.index for each in loss.logs_ahead), default=0),
+            "plan": _plan_id(loss.logs_ahead),
         }
     )

@@ -157,6 +157,8 @@ _RECOVERY = json_body(
     entries_lost=INTEGER,
     left_behind=array_of(STRING),
     ahead=array_of(STRING),
+    ahead_log_index=INTEGER,
+    plan=STRING,
 )
 
 _RECOVERY_ROUTES = (
@@ -181,7 +183,17 @@ _RECOVERY_ROUTES = (
         recovery.recover,
         "Make this member the only member and the host, after a majority of the machines is lost for good",
         Access.PROVEN,
-        parameters=(Parameter("query", "accept_loss", "Continue even if committed writes are missing", BOOLEAN),),
+        parameters=(
+            Parameter(
+                "query",
+                "accept_loss",
+                "Continue even if committed writes are missing, and give up those of the survivors in `ahead`",
+                BOOLEAN,
+            ),
+            Parameter(
+                "query", "plan", "The value from `GET /recover`; fail if the survivors have changed since", STRING
+            ),
+        ),
         responses={200: _RECOVERY},
         errors={409: "A quorum may still be reachable, or committed writes would be lost"},
     ),

@@ -53,6 +53,14 @@ NOTE_CLUSTER = "cluster"
 A member needs this record to find the other members after a restart. The value is an encoded `JoinAccepted`
 message.
 """
+NOTE_KIND = "kind"
+"""The key of the metadata record that marks a storage file as belonging to a witness (a tie-breaking voter that
+never hosts). If the record is missing, the storage belongs to an ordinary member.
+"""
+NOTE_APPLICATION = "application"
+"""The key of the metadata record that stores the `application_id` under which the member created or joined its
+cluster. If the record is missing or empty, any application may open the storage.
+"""
 NOTE_TICKET = "ticket"
 """The key of the metadata record that identifies the last ticket that this member used.
 

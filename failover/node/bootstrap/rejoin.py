@@ -1,7 +1,7 @@
 """Moves this member to another generation, that is, another branch of the cluster's forked history.
 
-The member keeps its identity. First it joins the other generation. Then it writes a file with the commands that
-the other generation lacks. Finally it resets its storage, which discards the old log.
+The member keeps its identity. First it joins the other generation. Then it saves the history that it gives up
+(see `archives`). Finally it resets its storage, which discards the old log.
 
 These steps run while the storage is being opened, before the main loop starts. A running member therefore never
 holds data from two generations. If the member crashes before the reset, it resumes in its old generation and can
@@ -15,14 +15,10 @@ Finally, it takes no part in elections until its log includes the new admission.
 
 from __future__ import annotations
 
-import base64
 import logging
-import os
-from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
-from functools import partial
-from itertools import count
 from pathlib import Path
 from typing import Annotated, cast
 
@@ -30,19 +26,24 @@ from failover.encoding.bounds import MaxSize
 from failover.encoding.codec import Codec
 from failover.errors import MalformedBytes, NotAdmitted, StorageFailed, Unreachable
 from failover.events import Rejoined
-from failover.ids import Generation, LogIndex, Term, immutable
-from failover.messages import WIRE, JoinAccepted, JoinAsWitness, RejoinAccepted, RejoinRequest
+from failover.ids import Generation, LogEnd, LogIndex, Term, immutable
+from failover.messages import WIRE, JoinAccepted, JoinAsWitness, JoinRequest, RejoinAccepted, RejoinRequest
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import CONTACTS_MAX, Contact
+from failover.node.bootstrap.history_notes import (
+    NOTE_DEPARTURES,
+    NOTE_GIVEN_UP,
+    NOTE_LAST_MOVE,
+    encode_log_ends,
+    stored_log_ends,
+)
 from failover.node.bootstrap.join_client import NOTE_CLUSTER, JoinClient
 from failover.node.runtime.surroundings import Entropy
 from failover.raft.effects import HardState
-from failover.raft.messages import Entry
+from failover.raft.log import Log
 from failover.state import versions
-from failover.state.log_records import RECORDS, Ancestor, AppCommand, KeyedCommand, MemberInfo
-from failover.state.machine_calls import is_move
+from failover.state.log_records import MemberInfo
 from failover.storage.contract import Storage
-from failover.storage.scanned_files import retry_if_locked
 
 log = logging.getLogger("failover")
 
@@ -69,15 +70,16 @@ REJOIN_CONTACTS_MAX = 16
 
 @immutable
 class Rejoin:
-    """A stored plan to move this member to another generation (branch of the cluster's history).
-
-    It holds the id of that generation, the members to contact there, and the log prefix that the two generations
-    share.
-    """
+    """A stored plan to move this member to another generation (branch of the cluster's history)."""
 
     generation: Generation
     left: Generation
-    shared: Ancestor
+    fork_index: LogIndex
+    """The index of the last entry before the two histories forked."""
+    moves_after: LogIndex | None
+    """The index after which the log has moves that the other generation lacks, or None if it has none."""
+    has_play: bool
+    """Whether any of those moves may have been confirmed."""
     been: Annotated[tuple[Generation, ...], MaxSize(PAST_GENERATIONS_MAX)]
     """The generations (branches of the cluster's history) that this member has belonged to.
 
@@ -85,27 +87,41 @@ class Rejoin:
     only with a `RejoinRequest`.
     """
     contacts: Annotated[tuple[MemberInfo, ...], MaxSize(REJOIN_CONTACTS_MAX)]
+    is_by_request: bool
+    """Whether the contacts understand `RejoinRequest`. Those with library version 0.2 need a `JoinRequest`."""
+    attempts: int
+    """How many times to wait for the other generation's host."""
 
 
 @immutable
-class RejoinByRequest(Rejoin):
-    """A `Rejoin` whose contacts understand `RejoinRequest`. Those with an older library need a `JoinRequest`."""
+class _OlderReport:
+    """A `Rejoined` event as library version 0.3 stored it."""
+
+    left: Generation
+    generation: Generation
+    kept_entries: int
+    kept_in: str
 
 
-REJOIN_CODEC = Codec({1: Rejoin, 2: RejoinByRequest})
-_REPORT_CODEC = Codec({1: Rejoined})
+REJOIN_CODEC = Codec({3: Rejoin})
+"""Older libraries wrote the types 1 and 2. Their plans are ignored, because they may lack the player's consent."""
+_REPORT_CODEC = Codec({1: _OlderReport, 2: Rejoined})
 
 
 def stored_report(storage: Storage) -> Rejoined | None:
     """Return a report of discarded moves that no process has delivered to the application yet."""
-    note = storage.get_note(NOTE_DISCARDED)
-    return cast(Rejoined, _REPORT_CODEC.decode_untrusted(note)) if note else None
+    if not (note := storage.get_note(NOTE_DISCARDED)):
+        return None
+    report = _REPORT_CODEC.decode_untrusted(note)
+    if isinstance(report, _OlderReport):
+        return Rejoined(report.left, report.generation, report.kept_entries, report.kept_in, had_play=True)
+    return cast(Rejoined, report)
 
 
 def stored_rejoin(storage: Storage) -> Rejoin | None:
     """Return the stored plan to move this member to another branch of the cluster's history.
 
-    `GenerationMeetings.rejoin` writes the plan. Returns None if there is no plan, or if it cannot be decoded.
+    `GenerationMeetings` writes the plan. Returns None if there is no plan, or if it cannot be decoded.
     """
     note = storage.get_note(NOTE_REJOIN)
     if not note:
@@ -151,13 +167,13 @@ async def rejoin(
     if not contacts:
         return None
     request = join_client.request
-    if isinstance(plan, RejoinByRequest):
+    if plan.is_by_request:
         is_witness, was_member = isinstance(request, JoinAsWitness), plan.generation in plan.been
         request = RejoinRequest(
             entropy(NONCE_SIZE), request.name, request.addresses, request.versions, is_witness, was_member
         )
     try:
-        answer = await join_client.ask(contacts, None, request)
+        answer = await _ask(join_client, contacts, request, plan.attempts)
     except NotAdmitted as error:
         if plan.generation not in plan.been:
             raise
@@ -174,7 +190,7 @@ async def rejoin(
         )
         return None
     if isinstance(answer, JoinAccepted):  # the memberships up to the fork are the ones that list this member
-        answer = RejoinAccepted(b"", Term(0), LogIndex(plan.shared.index + 1), answer)
+        answer = RejoinAccepted(b"", Term(0), LogIndex(plan.fork_index + 1), answer)
     accepted = answer.accepted
     if accepted.generation != plan.generation:
         log.warning(
@@ -184,7 +200,7 @@ async def rejoin(
         )
         return None
     versions.check(join_client.request.versions, accepted.version, accepted.level)
-    saved_count, saved_path = save_unshared_commands(storage, plan, machine)
+    report = save_history(storage, plan, machine, entropy)
     # Each generation numbers its secrets on its own, so this member's newer versions mean nothing in the other.
     older = [each for each in known.secrets if each.version < accepted.secrets[-1].version]
     accepted = replace(accepted, secrets=(*accepted.secrets, *older)[:SECRETS_MAX])
@@ -196,114 +212,69 @@ async def rejoin(
         NOTE_CLUSTER: WIRE.encode(accepted),
         NOTE_PAST_GENERATIONS: b"".join(plan.been),
         NOTE_VOTES_FROM: b"%d" % answer.index,
+        NOTE_DEPARTURES: encode_log_ends(_departures(storage, plan.left)),
+        NOTE_GIVEN_UP: None,
+        NOTE_LAST_MOVE: None,
     }
-    report = Rejoined(plan.left, accepted.generation, saved_count, saved_path)
-    if saved_path:
-        notes[NOTE_DISCARDED] = _REPORT_CODEC.encode(
-            replace(report, kept_in=saved_path.encode(errors="replace").decode())
-        )
+    if report.kept_in:
+        storable = replace(report, kept_in=_as_utf8(report.kept_in), archive=_as_utf8(report.archive))
+        notes[NOTE_DISCARDED] = _REPORT_CODEC.encode(storable)
     storage.begin_anew(HardState(term, None, before.promise_ceiling_s), notes)
     return accepted, report
 
 
-def save_unshared_commands(storage: Storage, plan: Rejoin, machine: object) -> tuple[int, str]:
-    """Write a file with the moves that this member would lose by rejoining.
+async def _ask(
+    join_client: JoinClient, contacts: Sequence[Contact], request: JoinRequest, attempts: int
+) -> JoinAccepted | RejoinAccepted:
+    for _ in range(attempts - 1):
+        with suppress(Unreachable):
+            return await join_client.ask(contacts, None, request)
+    return await join_client.ask(contacts, None, request)
 
-    The member is about to join another branch of the cluster's history. The two logs match up to some index, and
-    the commands after that index are saved. The file is created next to the storage file.
 
-    Returns the number of commands and the file's path. The path is empty if no file was written.
-    """
-    stored, path = storage.load(), getattr(storage, "path", None)
-    positions = [(entry.index, entry.term) for entry in stored.entries]
-    if stored.snapshot is not None:
-        positions.insert(0, (stored.snapshot.last_index, stored.snapshot.last_term))
-    first = 1 + shared_index(sorted(positions), plan.shared)
-    lines = list(_lines((entry for entry in stored.entries if entry.index >= first), machine))
-    is_in_log = bool(stored.entries) and stored.entries[0].index <= first
-    has_snapshot = stored.snapshot is not None and stored.snapshot.last_index >= first and not is_in_log
-    if not lines and not has_snapshot:
-        return 0, ""
+def _departures(storage: Storage, left: Generation) -> tuple[LogEnd, ...]:
+    """Return the stored departures, followed by this member's own from the generation `left`."""
+    earlier = stored_log_ends(storage, NOTE_DEPARTURES)
+    identity = storage.identity()
+    assert identity is not None
+    stored = storage.load()
+    own = Log(stored.snapshot, stored.entries)
+    if own.last_index < int(storage.get_note(NOTE_VOTES_FROM) or 0):
+        return earlier  # during an earlier stay, this member may have acknowledged entries that it now lacks
+    return (*earlier, LogEnd(identity.member, left, own.last_term, own.last_index))
+
+
+def save_history(storage: Storage, plan: Rejoin, machine: object, entropy: Entropy) -> Rejoined:
+    """Save the history that `plan` gives up next to the storage file, and return the event that reports it."""
+    from failover.node.bootstrap import archives  # noqa: PLC0415  # it imports SQLite, which is slow
+
+    moves = [] if plan.moves_after is None else archives.moves_after(storage, plan.moves_after, machine)
+    report = Rejoined(plan.left, plan.generation, len(moves), "", had_play=plan.has_play)
+    path = getattr(storage, "path", None)
     if not isinstance(path, Path):
-        log.warning(
-            "discarding %d commands to move to another branch of the cluster's history; no copy is saved "
-            "because this member has no storage file",
-            len(lines),
-        )
-        return len(lines), ""
-    beside = _free_name(path, plan.left)
-    _write_atomically(beside, (f"{each}\n".encode() for each in lines))
-    if has_snapshot:  # commands that were compacted out of the log survive only in the snapshot
-        _write_atomically(beside.with_suffix(".snapshot"), storage.read_snapshot())
-    return len(lines), str(beside)
-
-
-def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
-    """Return the highest index up to which the local log is known to match a peer's log.
-
-    Two logs that have the same term at an index are identical up to that index (Raft paper, section 5.3).
-
-    Args:
-        positions: the (index, term) pairs of the local log, in ascending order.
-        shared: describes the peer's log. `shared.terms` gives the last index of each recent term. `shared.index`
-            is an upper bound on the result.
-    """
-    ends = sorted((end.last_index, end.term) for end in shared.terms)
-    lasts = [last for last, _ in ends]
-    for index, term in reversed(positions):
-        if index > shared.index:
-            continue
-        at = bisect_left(lasts, index)
-        # If both logs have the same term at this index, they match up to here (Raft paper, section 5.3).
-        #
-        # The peer reports only where each term ends, so the start of its oldest reported term is unknown. The
-        # comparison is safe for that term too. Both logs received that term's entries from the same leader, so
-        # both match that leader's log at least up to this index.
-        if at < len(ends) and ends[at][1] == term:
-            return index
-        if at == 0:
-            break  # the peer reported no terms for older entries
-    return LogIndex(0)
-
-
-def _lines(entries: Iterable[Entry], machine: object) -> Iterator[str]:
-    """Yield a JSON line for each move, skipping system entries, which contain secrets."""
-    import json  # noqa: PLC0415
-
-    for entry in entries:
-        record = RECORDS.decode_untrusted(entry.command) if entry.command else None
-        if isinstance(record, AppCommand | KeyedCommand) and is_move(machine, entry.index, record):
-            sender = record.caller.member.hex() if record.caller is not None else None
-            command = base64.b64encode(record.body).decode()
-            line = {"index": entry.index, "term": entry.term, "time": record.time_us / 1e6}
-            yield json.dumps({**line, "sender": sender, "command": command})
-
-
-def _free_name(path: Path, left: Generation) -> Path:
-    """Return an unused name for the file of saved commands, so that earlier files are not overwritten."""
-    for number in count(1):
-        again = f"-{number}" if number > 1 else ""
-        beside = path.with_name(f"{path.name}.left-{left.hex()[:8]}{again}.jsonl")
-        if not beside.exists() and not beside.with_suffix(".snapshot").exists():
-            return beside
-    raise AssertionError("the loop over count() is infinite, so this line cannot be reached")
-
-
-def _write_atomically(path: Path, chunks: Iterable[bytes]) -> None:
-    """Write a file atomically and durably, readable only by its owner."""
-    from failover.storage.sqlite_file import sync_directory  # noqa: PLC0415
-
-    temporary = path.with_name(path.name + ".new")
+        if moves or plan.has_play:
+            log.warning(
+                "discarding %d commands to move to another branch of the cluster's history; no copy is saved "
+                "because this member has no storage file",
+                len(moves),
+            )
+        return report
+    if archives.is_empty(storage):
+        return report
+    archive = archives.next_path(path, plan.left, has_play=plan.has_play)
     try:
-        descriptor = os.open(temporary, os.O_CREAT | os.O_TRUNC | os.O_WRONLY | getattr(os, "O_BINARY", 0), 0o600)
-        with os.fdopen(descriptor, "wb") as file:
-            for chunk in chunks:
-                file.write(chunk)
-            file.flush()
-            os.fsync(file.fileno())
-        retry_if_locked(partial(temporary.replace, path))
-        sync_directory(path.parent)
-    except OSError as error:
-        raise StorageFailed(
-            f"cannot write {path}, the backup of the commands that rejoining would discard: {error.strerror}"
-        ) from error
+        archives.write_archive(storage, archive, plan.left, entropy)
+        report = replace(report, archive=str(archive))
+    except StorageFailed as error:
+        if plan.has_play:
+            raise
+        log.warning("%s; rejoining anyway, because no confirmed move is lost", error)
+    if plan.moves_after is not None and (moves or plan.has_play):
+        archives.write_moves(storage, archive.with_suffix(".jsonl"), moves, plan.moves_after)
+        report = replace(report, kept_in=str(archive.with_suffix(".jsonl")))
+    archives.delete_oldest(path)
+    return report
+
+
+def _as_utf8(path: str) -> str:
+    return path.encode(errors="replace").decode()

@@ -26,7 +26,9 @@ from failover.net.secrets import Secrets
 from failover.net.sockets import Transport, UdpTransport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap.join_client import (
+    NOTE_APPLICATION,
     NOTE_CLUSTER,
+    NOTE_KIND,
     NOTE_TICKET,
     JoinClient,
     joiner_secrets,
@@ -58,15 +60,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("failover")
 
-NOTE_KIND = "kind"
-"""The key of the metadata record that marks a storage file as belonging to a witness (a tie-breaking voter that
-never hosts). If the record is missing, the storage belongs to an ordinary member.
-"""
 MEMBER, WITNESS = b"member", b"witness"
-NOTE_APPLICATION = "application"
-"""The key of the metadata record that stores the `application_id` under which the member created or joined its
-cluster. If the record is missing or empty, any application may open the storage.
-"""
 NOTE_PORT = "port"
 """The key of the metadata record that stores the UDP port that this member last used, in ASCII digits."""
 PORT_RETRIES = 25

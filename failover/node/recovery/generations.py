@@ -20,12 +20,21 @@ If committed entries would be lost, `begin` raises an error unless `accept_loss`
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
 from failover.errors import LossNotAccepted, Refused
 from failover.events import GenerationBegan
-from failover.ids import GENERATION_SIZE, Generation, LogIndex, MemberId
+from failover.ids import GENERATION_SIZE, Generation, LogEnd, LogIndex, MemberId, Term
+from failover.node.bootstrap.history_notes import (
+    LOG_ENDS_MAX,
+    NOTE_DEPARTURES,
+    NOTE_GIVEN_UP,
+    encode_log_ends,
+    stored_log_ends,
+)
+from failover.node.bootstrap.rejoin import NOTE_PAST_GENERATIONS
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.requests.client import RequestClient
@@ -68,6 +77,8 @@ class Loss:
     """The members that are still running and have a more up-to-date log, so that less would be lost if one of them
     continued instead. Only the members of a `Group` exchange this information.
     """
+    logs_ahead: tuple[LogEnd, ...] = ()
+    """The logs of the members in `ahead`. To give these up as well, pass them to `continue_alone`."""
 
     @property
     def entries(self) -> int:
@@ -93,7 +104,7 @@ class Generations:
         *,
         is_group: bool = False,
     ) -> None:
-        self._is_group = is_group
+        self.is_group = is_group
         self._context = context
         self._loop, self._engine = context.loop, context.loop.engine
         self._replica = context.replica
@@ -111,6 +122,12 @@ class Generations:
         """Whether this member has decided to move to another generation."""
         self._log_ends: dict[MemberId, tuple[tuple[int, int], float]] = {}
         """The term and index of each peer's last log entry, with the time at which the peer announced them."""
+        past = context.storage.get_note(NOTE_PAST_GENERATIONS) or b""
+        self._past = {Generation(past[at : at + GENERATION_SIZE]) for at in range(0, len(past), GENERATION_SIZE)}
+        """The generations that this member has left."""
+        self._departures = stored_log_ends(context.storage, NOTE_DEPARTURES)
+        self._given_up = stored_log_ends(context.storage, NOTE_GIVEN_UP)
+        self._replica.on_fork = self._record_fork
 
     @property
     def is_switching(self) -> bool:
@@ -135,19 +152,23 @@ class Generations:
         status = core.status(now)
         committed = max(log.last_index, status.leader_commit_index)
         # Logs are compared as in an election: a longer log can still be the older one.
-        ahead = [
-            peer
-            for peer, (end, announced_at) in self._log_ends.items()
-            if end > (status.last_term, status.last_index) and now - announced_at < LOG_END_EXPIRY_S
-        ]
-        return Loss(log.last_index, committed, unseen, tuple(sorted(others)), tuple(sorted(ahead)))
+        logs_ahead = tuple(
+            LogEnd(peer, self._engine.generation, Term(term), LogIndex(index))
+            for peer, ((term, index), announced_at) in sorted(self._log_ends.items())
+            if (term, index) > (status.last_term, status.last_index) and now - announced_at < LOG_END_EXPIRY_S
+        )
+        ahead = tuple(each.member for each in logs_ahead)
+        return Loss(log.last_index, committed, unseen, tuple(sorted(others)), ahead, logs_ahead)
 
-    def begin(self, *, accept_loss: bool) -> Loss:
+    def begin(self, *, accept_loss: bool, give_up: Sequence[LogEnd] = ()) -> Loss:
         """Start a new generation (branch of the cluster's history) with this member as the only voter.
 
         This member becomes the host once the log entry that starts the generation is durable.
         """
         loss = self._loop.command(partial(self._begin, accept_loss=accept_loss))
+        if give_up:
+            self._given_up = (*self._given_up, *give_up)
+            self._store(NOTE_GIVEN_UP, self._given_up)
         self._divergence.clear()
         self._directory.sync()
         log.warning(
@@ -174,7 +195,7 @@ class Generations:
         # A service uses the term alone as its fencing token, and the missing members may have reached terms that
         # this member never saw. A group's terms start at the Unix time of its creation and grow more slowly than
         # the clock, so the current time is higher than all of them.
-        term_min = int(self._context.surroundings.unix_time()) if self._is_group else 0
+        term_min = int(self._context.surroundings.unix_time()) if self.is_group else 0
         record = NewGeneration(generation, self._context.me, self._own_ancestor())
         core.begin_generation(RECORDS.encode(record), now, term_min)
         self._engine.discard_messages()
@@ -188,6 +209,31 @@ class Generations:
             parent = cluster_info.ancestors[0]
             self._begun = None
             self._emit(GenerationBegan(cluster_info.generation, parent.generation, parent.index))
+
+    def _record_fork(self, record: NewGeneration) -> None:
+        parent = record.parent
+        if not parent.terms:
+            return
+        departure = LogEnd(record.founder, parent.generation, parent.terms[0].term, parent.index)
+        if departure not in self._departures:
+            self._departures = (*self._departures, departure)[-LOG_ENDS_MAX:]
+            self._store(NOTE_DEPARTURES, self._departures)
+
+    def _store(self, key: str, ends: Sequence[LogEnd]) -> None:
+        note = partial(self._context.storage.set_note, key, encode_log_ends(ends))
+        self._engine.writer.run(note, lambda _: None)
+
+    def departures_from(self, generation: Generation) -> tuple[LogEnd, ...]:
+        """Return where the logs of members ended when they left `generation`, as far as this member knows."""
+        return tuple(each for each in self._departures if each.generation == generation)
+
+    def given_up_by(self, member: MemberId) -> LogEnd | None:
+        """Return the log of `member` whose loss was accepted when this member continued alone, if any."""
+        return next((each for each in reversed(self._given_up) if each.member == member), None)
+
+    def visited(self) -> set[Generation]:
+        """Return the generations to which this member may have belonged."""
+        return {*(each.generation for each in self.lineage()), *self._past}
 
     def _own_ancestor(self) -> Ancestor:
         """Return the `Ancestor` record that a new branch of the cluster's history would store.

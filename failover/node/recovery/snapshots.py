@@ -24,6 +24,7 @@ import trio
 
 from failover.errors import MalformedBytes, StorageFailed
 from failover.ids import LogIndex, MemberId, Term, immutable, short
+from failover.node.bootstrap.history_notes import store_last_move
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
@@ -277,6 +278,8 @@ class Snapshots:
             self._failed(error)
         else:
             log.debug("taking a snapshot at entry %d", index)
+            note = partial(store_last_move, self._storage, meta, self._replica.last_move_index)
+            self._loop.engine.writer.run(note, lambda _: None)
             self._nursery.start_soon(self._collect, meta, self.watch.timed(chunks))
 
     async def _collect(self, meta: SnapshotMeta, chunks: Iterator[bytes]) -> None:

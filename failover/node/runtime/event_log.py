@@ -57,6 +57,8 @@ def log_event(event: Event) -> None:  # noqa: PLR0912  # one case for each kind
             log.info("two members have different states at entry %d: `apply` is not deterministic", index)
         case Rejoined(kept_entries=count, kept_in=path) if path:
             log.warning("rejoined the cluster; discarded %d commands, and saved them in %s", count, path)
+        case GenerationMet(is_split=True, name=name):
+            log.warning("the cluster has split: %s has another history, and joining would discard commands", name)
         case GenerationMet():
             log.info("this cluster's history has forked: found members that are on another branch of the history")
         case Stopped(error) if error is not None:

@@ -89,9 +89,9 @@ class MainLoop:
 
     # --- tasks ---
 
-    async def read(self) -> NoReturn:
+    async def read(self) -> None:
         """Run a main loop iteration whenever datagrams have arrived."""
-        while True:
+        while not self.engine.is_stopped:  # a stopped engine leaves the socket readable
             await self._transport.wait_readable()
             self.iterate()
 

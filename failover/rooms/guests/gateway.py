@@ -160,6 +160,7 @@ class Gateway:
             if guest is None or guest.id != guest_id:
                 raise _unknown_guest()
             news = self._heartbeat() | self._reporter.events(view, guest, event)
+            news["basis"] = f"{view.generation.hex()}-{view.room.revision}"
             return f'{dumps(news)[:-1]},"state":{self._reporter.state(view.room, guest)}}}'
 
     async def _call(self, body: dict[str, Any], address: str) -> str:
@@ -173,7 +174,10 @@ class Gateway:
         if guest is not None and guest.token_hash == _token_hash(body) and number <= guest.number:
             last_call: object = [guest.number, guest.call_id, guest.reply]  # the host would answer the same
         else:
-            call = [number, call_id, self._command(body)]
+            command = self._command(body)
+            if not await self._includes_basis(body):
+                command = ["outdated"]  # only the host knows whether an earlier attempt has run the call
+            call = [number, call_id, command]
             last_call = (await self._request(["guest", _token_hash(body), address, self._unix_time(), *call]))[1]
         match last_call:
             case [last, last_id, bytes(reply)] if (last, last_id) == (number, call_id):
@@ -183,6 +187,19 @@ class Gateway:
         raise _unknown_guest()
 
     # --- helpers ---
+
+    async def _includes_basis(self, body: dict[str, Any]) -> bool:
+        """Return whether the room's history includes the state on which the guest chose a call."""
+        if body.get("basis") is None:
+            return True
+        basis = re.fullmatch(r"((?:[0-9a-f]{32})?)-([0-9]{1,18})", _field(body, "basis", str))
+        if basis is None:
+            raise HttpError(400, "`basis` must be a value from a poll, unchanged.")
+        generation = bytes.fromhex(basis[1])
+        if generation == self._member.state.generation:
+            return True
+        await self._member.read_barrier()
+        return int(basis[2]) <= self._member.state.last_revisions.get(generation, -1)
 
     def _heartbeat(self) -> dict[str, Any]:
         room, paused = self._member.state.room, self._link.paused

@@ -14,7 +14,7 @@ import trio
 
 import failover
 from failover.events import GenerationBegan, GenerationMet, MemberJoined, QuorumLost, Rejoined, Stopped
-from failover.messages import JOINER_KINDS, LineageWithMoves
+from failover.messages import JOINER_KINDS, LineageWithLogEnds, LineageWithMoves
 from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.membership.changes import MembershipChanges
 from failover.state.log_records import TERMS_MAX, Readmit
@@ -319,7 +319,9 @@ async def test_a_member_that_did_nothing_alone_returns_to_the_majority(commands:
 @pytest.mark.parametrize("is_older", [False, True])
 async def test_a_member_that_joined_only_seconds_ago_rejoins_promptly(is_older: bool, monkeypatch) -> None:
     if is_older:
-        monkeypatch.setattr("failover.node.bootstrap.startup.JOINER_KINDS", JOINER_KINDS - {LineageWithMoves})
+        monkeypatch.setattr(
+            "failover.node.bootstrap.startup.JOINER_KINDS", JOINER_KINDS - {LineageWithMoves, LineageWithLogEnds}
+        )
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
         host, other = await pair(world, MemoryStorage(), storage)
@@ -541,7 +543,7 @@ async def test_with_rejoins_disabled_a_member_waits_for_an_explicit_rejoin() -> 
 @pytest.mark.slow
 async def test_a_member_cannot_return_to_a_generation_whose_members_have_an_older_library(monkeypatch) -> None:
     """They would not remove it first, so its empty log could help elect a leader that lacks committed entries."""
-    older = JOINER_KINDS - {LineageWithMoves}
+    older = JOINER_KINDS - {LineageWithMoves, LineageWithLogEnds}
     monkeypatch.setattr("failover.node.bootstrap.startup.JOINER_KINDS", older)
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
@@ -583,7 +585,7 @@ async def test_a_rejoin_is_attempted_once_and_never_discards_later_progress() ->
 
 
 @pytest.mark.slow
-async def test_a_side_that_has_played_is_given_up_after_a_long_outage_but_not_after_a_brief_one() -> None:
+async def test_a_side_that_has_played_keeps_its_game_through_any_outage() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         players = await world.cluster(3)
@@ -602,8 +604,9 @@ async def test_a_side_that_has_played_is_given_up_after_a_long_outage_but_not_af
         await trio.sleep(10)
         assert others[0].events(QuorumLost) and not others[0].events(Stopped)
         world.air.cut.add(others[1].address)
-        await until(lambda: others[0].events(Stopped))
-        assert isinstance(others[0].events(Stopped)[0].error, failover.Superseded)
+        await trio.sleep(60)
+        assert not others[0].events(Stopped)
+        assert all(event.is_split for event in others[0].events(GenerationMet))
         for player in players:
             await player.close()
 

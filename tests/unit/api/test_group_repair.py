@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from dataclasses import replace
 from types import SimpleNamespace
@@ -245,20 +246,85 @@ async def rejoin(machines, number):
     return machines.running[number].events(failover.Rejoined)[0]
 
 
-async def test_a_survivor_that_saw_a_later_host_joins_the_recovered_cluster(world):
+@pytest.mark.slow
+async def test_machines_that_boot_one_after_the_other_keep_the_writes_that_a_recovery_lacks(world):
     machines = await started(world)
     first = next(number for number, player in machines.running.items() if player.member.is_host)
     second, third = (number for number in range(3) if number != first)
     await crash(machines, first)
-    await machines.running[second].member.request(b"lost")
-    await until(lambda: b"lost" in machines.running[second].member.state)
+    await machines.running[second].member.request(b"later")
     await crash(machines, second, third)
     await machines.start(first)
     await recover(machines.running[first])
     await machines.start(second)
-    assert (await rejoin(machines, second)).kept_entries == 1
-    await machines.running[second].member.read_barrier()
-    assert machines.running[second].member.state == (b"kept",)
+    await trio.sleep(10)
+    await machines.start(third)
+    assert not (await rejoin(machines, first)).had_play
+    await whole(machines)
+    assert machines.running[first].member.state == (b"kept", b"later")
+
+
+async def with_a_survivor_ahead(world):
+    """Return five machines without a quorum, of which 0 and 1 are running. All but 0 have a later write."""
+    machines = await started(world, 5)
+    await crash(machines, 0)
+    await machines.running[1].member.request(b"later")
+    await trio.sleep(1)
+    await crash(machines, 2, 3, 4)
+    await machines.start(0)
+    behind = machines.running[0]
+    await until(lambda: behind.events(failover.QuorumLost) and behind.member.loss().ahead)
+    return machines
+
+
+async def accept_loss(player, **query):
+    request = SimpleNamespace(flag=lambda _: True, query=query)
+    await recovery_handlers.recover(SimpleNamespace(member=player.member), request, "")
+
+
+@pytest.mark.slow
+async def test_accepting_the_loss_covers_only_the_survivors_that_were_listed(world):
+    machines = await with_a_survivor_ahead(world)
+    await accept_loss(machines.running[0])
+    assert (await rejoin(machines, 1)).kept_entries == 1
+    await machines.start(2)
+    await trio.sleep(30)
+    assert not machines.running[2].events(failover.Stopped)
+    assert machines.running[2].member.status().other_cluster
+
+
+@pytest.mark.slow
+async def test_accepting_the_loss_covers_only_the_writes_that_were_listed(world):
+    machines = await with_a_survivor_ahead(world)
+    world.air.cut.add(machines.running[0].address)
+    await accept_loss(machines.running[0])
+    await machines.start_all([2, 3])
+    await machines.running[1].member.request(b"not listed")
+    await crash(machines, 2, 3)
+    world.air.cut.remove(machines.running[0].address)
+    await until(lambda: any(each.is_split for each in machines.running[1].events(failover.GenerationMet)), 60)
+    await trio.sleep(10)
+    assert not machines.running[1].events(failover.Stopped)
+
+
+@pytest.mark.slow
+async def test_recovery_is_refused_if_another_survivor_has_appeared_since_the_list_was_shown(world):
+    machines = await with_a_survivor_ahead(world)
+    behind = machines.running[0]
+    shown = await recovery_handlers.preview_recovery(SimpleNamespace(member=behind.member), None, "")
+    await crash(machines, 1)
+    await machines.start(2)
+    await until(lambda: machines.running[2].member.id in behind.member.loss().ahead)
+    with pytest.raises(HttpError, match="have changed since they were listed"):
+        await accept_loss(behind, plan=json.loads(shown.body)["plan"])
+
+
+@pytest.mark.slow
+async def test_continuing_alone_gives_up_no_writes_of_another_survivor(world):
+    machines = await with_a_survivor_ahead(world)
+    await machines.running[0].member.continue_alone(accept_loss=True)
+    await trio.sleep(30)
+    assert not machines.running[1].events(failover.Stopped)
 
 
 @pytest.mark.slow

@@ -166,6 +166,12 @@ def test_an_interrupted_download_leaves_the_previous_backup_intact(run, tmp_path
         ({"entries_lost": 2}, ("--yes",), None, []),
         ({"ahead": ["ben"]}, ("--yes",), None, []),
         ({"entries_lost": 2, "ahead": ["ben"]}, ("--yes", "--accept-loss"), None, ["/recover?accept_loss=true"]),
+        (
+            {"ahead": ["ben"], "plan": "1f"},
+            ("--yes", "--accept-loss"),
+            None,
+            ["/recover?accept_loss=true&plan=1f"],
+        ),
     ],
 )
 def test_recover_acts_only_after_the_risk_is_confirmed(run, monkeypatch, loss, arguments, typed, posted):

@@ -80,18 +80,22 @@ class Match:
         return is_running and is_complete and sum(room.is_host for room in rooms) == 1
 
     async def reunite(self):
-        """Wait for one game. If it is split instead, check that all are notified, and let a player give up."""
+        """Wait for one game. If it is split instead, check that all are notified, and let a minority give up."""
         self.party.air.blocked.clear()
         for _ in range(len(self.laptops)):
             await until(lambda: self.is_one_game() or self.is_stuck() or self.is_split())
             if self.is_one_game():
                 break
-            await trio.sleep(8)  # an outage on a side that has played is waited out
+            await trio.sleep(8)  # players who have nothing to lose move first
             if self.is_stuck():
                 await self.act(next(iter(self.present)), "continues")
             elif self.is_split():
                 assert all(laptop.seen(Split) for laptop in self.present.values())
-                await [*self.rooms().values()][len(self.confirmed) % len(self.present)].rejoin()
+                able = [each.room for each in self.present.values() if each.seen(Split)[-1].can_rejoin]
+                able = [room for room in able if room.is_paused] or able
+                fewest = min(map(count_connected, able))
+                able = [room for room in able if count_connected(room) == fewest]
+                await able[len(self.confirmed) % len(able)].rejoin()
                 await trio.sleep(8)
         await until(self.is_one_game)
 
@@ -113,6 +117,10 @@ class Match:
         for text in self.confirmed:
             count = sum(line.endswith(text) for line in lines)
             assert count == 1 or (count == 0 and text.encode() in saved), text
+
+
+def count_connected(room):
+    return sum(player.is_connected for player in room.players)
 
 
 def discarded_commands(path):
@@ -253,7 +261,7 @@ async def test_a_pause_names_a_player_who_returned_and_left_again(party):
     assert "Ben" in match.present["Ada"].seen(Paused)[-1].missing
 
 
-async def test_a_returning_player_who_saw_a_later_host_joins_and_learns_what_was_discarded(party):
+async def test_a_returning_player_with_later_moves_is_asked_while_paused_and_learns_what_was_discarded(party):
     match = await Match.start(party, 3)
     await match.depart("Ada", "crashes")
     await match.act("Ben", "plays")
@@ -263,6 +271,13 @@ async def test_a_returning_player_who_saw_a_later_host_joins_and_learns_what_was
     await match.come_back("Ada")
     await match.act("Ada", "plays")
     await match.come_back("Ben")
+    await until(match.is_split)
+    await trio.sleep(30)
+    assert match.rooms()["Ben"].is_paused
+    assert match.present["Ada"].seen(Split) == [Split(("Ben",), can_rejoin=False)]
+    with pytest.raises(InvalidMove, match="Ben's game is paused"):
+        await match.rooms()["Ada"].rejoin()
+    await match.rooms()["Ben"].rejoin()
     await until(lambda: "Ada: move 1." in getattr(match.rooms()["Ben"].view, "lines", ()))
     [report] = match.present["Ben"].seen(MovesDiscarded)
     assert report.count == 1 and b"move 0." in discarded_commands(report.path)
@@ -300,10 +315,6 @@ async def test_either_side_of_a_split_can_give_up(party, gives_up):
     for name in gives_up:
         match.present[name].room.rejoin()
     await until(lambda: all(laptop.seen(SplitEnded) for laptop in match.present.values()))
-    if len(gives_up) == 2:  # neither finds the other, so both keep their game and are asked again
-        await until(lambda: all(laptop.seen(Paused) for laptop in match.present.values()))
-        await until(match.is_split)
-        await match.rooms()["Ada"].rejoin()
     await until(match.is_one_game)
-    assert [event.count for event in match.present[gives_up[0]].seen(MovesDiscarded)] == [1]
+    assert [event.count for name in gives_up for event in match.present[name].seen(MovesDiscarded)] == [1]
     await match.check_moves()

@@ -55,3 +55,16 @@ async def test_a_game_can_continue_alone_however_many_requests_are_waiting(world
     assert "value" in await game.ask("continue_alone")
     await trio.sleep(5)
     assert sorted(each["body"] for each in game.all("command")) == [*range(IN_FLIGHT_MAX)]
+
+
+@pytest.mark.slow
+async def test_commands_that_the_hosts_proposed_split_the_game(world, nursery):
+    games = await disconnected_games(world, nursery)
+    for game in games:
+        await game.hear("quorum_lost")
+        await game.ask("continue_alone")
+        await trio.sleep(0.5)
+        await game.say("propose", epoch=game.all("become_host")[-1]["epoch"], body="goal")
+    world.air.cut.clear()
+    await trio.sleep(20)
+    assert [game.all("generation_met")[-1]["is_split"] for game in games] == [True, True]

@@ -85,6 +85,7 @@ class Room {
   #newToken = null;
   #members = [];
   #revision = null;
+  #basis = null;
   #event = null;
   #number = 0;
   #timers = [];
@@ -350,7 +351,7 @@ class Room {
     }
   }
 
-  #update({ revision, timers, is_paused: isPaused, missing, state, event, events = [], has_missed_events }) {
+  #update({ revision, timers, is_paused: isPaused, missing, state, basis, event, events = [], has_missed_events }) {
     [this.#revision, this.#timers, this.#timersAt] = [revision, timers, performance.now()];
     const status = this.status === "left" ? "left" : isPaused ? "paused" : "connected";
     if (state) {
@@ -362,6 +363,7 @@ class Room {
       }
       const hasMissed = has_missed_events && this.#event !== 0;
       this.#event = event;
+      this.#basis = basis;
       this.#saveTab();
       this.#change({ ...properties, status, missing });
       if (hasMissed) this.#emit("missed");
@@ -434,7 +436,7 @@ class Room {
   #call(name, body) {
     const result = new Promise((resolve, reject) => {
       const text = JSON.stringify(body);
-      const call = { name, body: { ...JSON.parse(text), id: randomHex(8) }, resolve, reject };
+      const call = { name, body: { ...JSON.parse(text), id: randomHex(8), basis: this.#basis }, resolve, reject };
       if (!this.player || this.#isOut) this.#reject(call, "You are not in this room.");
       else if (new Blob([text]).size > BODY_SIZE_MAX - 256) this.#reject(call, "That move is too large.");
       else if (this.#calls.length >= PENDING_MAX) this.#reject(call, "Too many moves are still pending.");

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from demo_game.play.host_change_text import NOT_SPLIT
 from demo_game.table import commands
 from demo_game.table.commands import Order, encode_order
 from demo_game.table.machine import Hexhold
-from demo_game.table.table import Table
+from demo_game.table.table import Phase, Table
 from demo_game.window.screens.board import Board
 from demo_game.window.screens.host_banner import choose_banner
 from demo_game.window.screens.lobby import Lobby
@@ -28,15 +29,44 @@ DISCARDED = "You joined the other game. 2 moves were discarded and saved in left
 SPLIT = "The game has split: Ben continued separately."
 
 
-def test_only_what_a_player_chose_to_do_in_a_match_is_a_move() -> None:
+def test_only_what_a_player_chose_to_do_is_a_move() -> None:
     is_move, ada = Hexhold().is_move, member_id(0)
-    for move in (commands.Attack(1, 0, 2, 3), commands.EndTurn(1, 0), commands.Surrender()):
+    for move in (commands.Attack(1, 0, 2, 3), commands.EndTurn(1, 0), commands.Surrender(), commands.Start()):
         assert is_move(encode_order(Order(move)), ada)
         assert not is_move(encode_order(Order(move)), None), "a bot's move"
     automatic = (commands.Join("Ada"), commands.Reveal(b"n"), commands.Back(b""), commands.Tick(1, 1, 1))
-    for other in (*automatic, commands.Ready(b"h"), commands.Start(), commands.Rematch(), commands.Chat("hi")):
+    for other in (*automatic, commands.Ready(b"h"), commands.Chat("hi")):
         assert not is_move(encode_order(Order(other)), ada)
     assert not is_move(b"", ada) and not is_move(b"\xff" * 65_536, ada)
+
+
+def was_move(machine, command, sender):
+    machine.apply(encode_order(Order(command)), failover.Context(1, failover.Epoch(OTHER, 1), sender, 1.0, 2))
+    return machine.was_move()
+
+
+def test_a_refused_move_is_not_play() -> None:
+    machine = Hexhold()
+    machine._table = table = table_of(2, 20)
+    scratch = machine.scratch_copy()
+    assert not was_move(scratch, commands.Attack(9999, 0, 2, 3), member_id(0))
+    assert was_move(scratch, commands.Surrender(), member_id(0))
+    assert machine.view() is table
+
+
+def test_a_command_of_the_host_is_play_if_it_ends_the_match(monkeypatch) -> None:
+    machine = Hexhold()
+    machine._table = table_of(2, 20)
+    assert not was_move(machine, commands.Tick(1, 1, 1), None)
+    monkeypatch.setattr("demo_game.table.turn_commands.tick", lambda table, *_: replace(table, phase=Phase.OVER))
+    assert was_move(machine, commands.Tick(1, 1, 1), None)
+
+
+def test_a_paused_side_of_a_split_is_offered_both_choices() -> None:
+    changes = HostChanges()
+    changes.quorum = failover.QuorumLost(1, 3, ("Cyn",))
+    changes.split.on_event(met(1, "Ben"))
+    assert [name for name, _ in choose_banner(changes, 0.0, Table()).actions] == ["split", "alone"]
 
 
 def test_a_split_is_reported_until_it_ends() -> None:

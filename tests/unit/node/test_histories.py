@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import failover
-from failover.node.bootstrap.rejoin import shared_index
+from failover.node.recovery.histories import shared_index
 from failover.state.log_records import Ancestor, TermEnd
 
 

@@ -1,0 +1,135 @@
+"""Copies a member's storage into one that can be opened as a separate cluster.
+
+The copy keeps the member's id, because games assign seats by it. A plain copy would therefore vote twice, or be
+refused as an old backup. So the cluster's id and all its secrets are replaced, and the log gets one more entry, as
+if the member had continued alone. None of this needs the application's state machine.
+
+The replacements depend only on the originals and on the generation. If several players open their copies of one
+game, they are therefore forks of one cluster, and the usual rule brings them together.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+
+from failover.ids import GENERATION_SIZE, ClusterId, Generation, LogIndex, SecretKey, Term
+from failover.messages import WIRE, JoinAccepted
+from failover.net.secrets import Secrets
+from failover.node.bootstrap.join_client import NOTE_APPLICATION, NOTE_CLUSTER, NOTE_KIND
+from failover.node.runtime.surroundings import Entropy
+from failover.raft.effects import Write
+from failover.raft.log import Log
+from failover.raft.membership import Membership
+from failover.raft.messages import Entry
+from failover.state.log_records import (
+    ACTIONS,
+    RECORDS,
+    TERMS_MAX,
+    Ancestor,
+    Founding,
+    NewGeneration,
+    NewSecrets,
+    OpenInvite,
+    SystemCommand,
+    TermEnd,
+    is_app_command,
+)
+from failover.state.replica import Replica
+from failover.state.snapshot_format import framed, unframed_untrusted
+from failover.state.snapshot_tables import CLUSTER_AT, dump_cluster_info, read_untrusted
+from failover.state.state_machine import WitnessMachine
+from failover.storage.contract import Storage
+
+
+def copy_detached(source: Storage, target: Storage, generation: Generation, entropy: Entropy) -> None:
+    """Copy the history in `source`, which must not be empty, into the empty storage `target`."""
+    identity = source.identity()
+    assert identity is not None
+    stored = source.load()
+    keys = _Keys(generation)
+    target.found(replace(identity, cluster=ClusterId(keys.derive(identity.cluster))), stored.hard_state)
+    if stored.snapshot is not None:
+        target.save_snapshot(stored.snapshot, keys.in_snapshot(source.read_snapshot()), replaces_log=True)
+    log = Log(stored.snapshot, stored.entries)
+    entries = tuple(map(keys.in_entry, log.between(log.snapshot_index, log.last_index)))
+    target.write((Write(number=1, entries=entries),))
+
+    replica = _replayed(target)
+    # A member's requests are ignored if its incarnation is lower than that of its earlier requests.
+    target.begin_incarnation(replica.client_sessions.session_of(identity.member))
+    for key in (NOTE_KIND, NOTE_APPLICATION):
+        target.set_note(key, source.get_note(key) or b"")
+    info = replica.cluster_info
+    assert info is not None and log.membership is not None
+    # A witness, or a member that never received its own admission, can only wait for the others' copies.
+    if identity.member in info.members and identity.member not in log.membership.witnesses:
+        terms = tuple(TermEnd(term, index) for index, term in log.last_terms(TERMS_MAX))
+        parent = Ancestor(info.generation, log.last_index, terms)
+        record = NewGeneration(Generation(entropy(GENERATION_SIZE)), identity.member, parent)
+        term = Term(stored.hard_state.term + 1)
+        alone = Membership(frozenset({identity.member}))
+        fork = Entry(LogIndex(log.last_index + 1), term, RECORDS.encode(record), alone)
+        target.write((Write(number=2, hard_state=replace(stored.hard_state, term=term), entries=(fork,)),))
+        info = info.after_fork(record)
+    known = JoinAccepted(info.secrets, info.generation, (), info.version, info.level)
+    target.set_note(NOTE_CLUSTER, WIRE.encode(known))
+
+
+def _replayed(storage: Storage) -> Replica:
+    replica = Replica(WitnessMachine())
+    stored = storage.load()
+    if stored.snapshot is not None:
+        replica.restore(stored.snapshot.last_index, storage.read_snapshot())
+    for entry in stored.entries:
+        replica.apply(entry)
+    return replica
+
+
+class _Keys:
+    """Replaces the cluster's id and secrets wherever a history contains them."""
+
+    def __init__(self, generation: Generation) -> None:
+        self._label = b"failover archive" + generation
+
+    def derive(self, original: bytes) -> bytes:
+        return HKDF(SHA256(), len(original), salt=None, info=self._label).derive(original)
+
+    def in_entry(self, entry: Entry) -> Entry:
+        if not entry.command or is_app_command(entry.command):
+            return entry
+        record = RECORDS.decode_untrusted(entry.command)
+        if isinstance(record, Founding):
+            cluster = ClusterId(self.derive(record.cluster))
+            record = replace(record, cluster=cluster, secrets=self._in_secrets(record.secrets))
+        elif isinstance(record, SystemCommand):
+            action = ACTIONS.decode_untrusted(record.action)
+            if isinstance(action, NewSecrets):
+                action = NewSecrets(self._in_secrets(action.secrets))
+            elif isinstance(action, OpenInvite):
+                action = self._in_invite(action)
+            record = replace(record, action=ACTIONS.encode(action))
+        return Entry(entry.index, entry.term, RECORDS.encode(record), entry.membership)
+
+    def in_snapshot(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
+        tables, first = unframed_untrusted(chunks)
+        info = read_untrusted(tables).cluster_info
+        info = replace(
+            info,
+            cluster=ClusterId(self.derive(info.cluster)),
+            secrets=tuple(map(self._in_secrets, info.secrets)),
+            invites={key: self._in_invite(invite) for key, invite in info.invites.items()},
+        )
+        tables[CLUSTER_AT] = dump_cluster_info(info)
+        return framed(tables, first, chunks)
+
+    def _in_secrets(self, secrets: Secrets) -> Secrets:
+        psk = SecretKey(self.derive(secrets.psk))
+        entry_key = SecretKey(self.derive(secrets.entry_key))
+        return Secrets(secrets.version, psk, entry_key)
+
+    def _in_invite(self, invite: OpenInvite) -> OpenInvite:
+        return replace(invite, secret=self.derive(invite.secret))

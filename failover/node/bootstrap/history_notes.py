@@ -1,0 +1,63 @@
+"""The metadata records in which a member keeps what it needs for comparing its history with another generation.
+
+The log is compacted, and the format of snapshots is shared with older libraries, so neither can hold these facts.
+A missing record is safe. At worst, a player is asked about a history that has nothing to lose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import cast
+
+from failover.encoding.codec import Codec
+from failover.ids import LogEnd, LogIndex, Term, immutable
+from failover.raft.effects import SnapshotMeta
+from failover.storage.contract import Storage
+
+NOTE_DEPARTURES = "departures"
+"""Where the logs of this member and of the founders of forks ended when they left a generation."""
+NOTE_GIVEN_UP = "given up"
+"""The logs of other members whose loss was accepted when this member continued alone."""
+NOTE_LAST_MOVE = "last move"
+"""The index of the last play in the snapshot that this member took last."""
+LOG_ENDS_MAX = 32
+
+
+@immutable
+class _LogEnds:
+    ends: tuple[LogEnd, ...]
+
+
+@immutable
+class _LastMove:
+    snapshot_index: LogIndex
+    snapshot_term: Term
+    index: LogIndex
+
+
+_CODEC = Codec({1: _LogEnds, 2: _LastMove})
+
+
+def encode_log_ends(ends: Iterable[LogEnd]) -> bytes:
+    """Return the value for `NOTE_DEPARTURES` or `NOTE_GIVEN_UP`. Only the last `LOG_ENDS_MAX` items are kept."""
+    return _CODEC.encode(_LogEnds(tuple(ends)[-LOG_ENDS_MAX:]))
+
+
+def stored_log_ends(storage: Storage, key: str) -> tuple[LogEnd, ...]:
+    """Return the items of `NOTE_DEPARTURES` or `NOTE_GIVEN_UP`, oldest first."""
+    note = storage.get_note(key)
+    return cast(_LogEnds, _CODEC.decode_untrusted(note)).ends if note else ()
+
+
+def store_last_move(storage: Storage, snapshot: SnapshotMeta, index: LogIndex) -> None:
+    """Record that a snapshot contains no play after `index`."""
+    storage.set_note(NOTE_LAST_MOVE, _CODEC.encode(_LastMove(snapshot.last_index, snapshot.last_term, index)))
+
+
+def stored_last_move(storage: Storage, snapshot: SnapshotMeta) -> LogIndex:
+    """Return the index after which a snapshot is known to contain no play."""
+    if note := storage.get_note(NOTE_LAST_MOVE):
+        found = cast(_LastMove, _CODEC.decode_untrusted(note))
+        if (found.snapshot_index, found.snapshot_term) == (snapshot.last_index, snapshot.last_term):
+            return found.index
+    return snapshot.last_index

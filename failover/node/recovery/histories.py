@@ -1,0 +1,246 @@
+"""Works out what this member would lose by giving up its history for that of a peer in another generation.
+
+This module is the safety half of `generation_meetings`. It divides the local log into three ranges:
+
+    1 ........ matched | ........ confirmable | ........ last index
+    the peer's side      may have been           never confirmed through
+    has these too        confirmed               this member
+
+Only play in the middle range is a loss. Whatever is unknown widens that range, and counts as play.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Collection, Sequence
+
+from failover.ids import LogEnd, LogIndex, MemberId, Term, immutable
+from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
+from failover.node.recovery.generations import Generations
+from failover.node.runtime.context import NodeContext
+from failover.raft.core import Core
+from failover.raft.log import LogReader
+from failover.raft.membership import Membership
+from failover.raft.messages import Entry
+from failover.state.log_records import Ancestor, TermEnd
+
+OWN_TERMS_MAX = 64
+
+
+@immutable
+class Comparison:
+    """How this member's log relates to a peer's history."""
+
+    end: TermEnd
+    """The last entry of the local log. The comparison says nothing about later entries."""
+    shared: Ancestor
+    """The newest generation that both histories have."""
+    matched: LogIndex
+    """The index up to which the two logs are known to match."""
+    has_moves: bool
+    """Whether any play follows `matched`, even if it was never confirmed."""
+    has_play: bool
+    """Whether play that may have been confirmed follows `matched`."""
+    is_loss_accepted: bool
+    """Whether an administrator has agreed to give up all of that play."""
+    is_final: bool
+    """False while the peer holds some of this member's play in entries that its leader could still overwrite."""
+    is_current: bool
+    """Whether this member has caught up with its own generation, so that the result holds for its whole side."""
+
+    @property
+    def needs_consent(self) -> bool:
+        """Whether only an explicit `rejoin` may give up this history."""
+        return self.has_play and not self.is_loss_accepted
+
+
+@immutable
+class _LogFacts:
+    """What `Histories` reads from the Raft core in one step, because another thread can change the log."""
+
+    end: TermEnd
+    matched: LogIndex
+    confirmable: LogIndex
+    given_up: LogIndex
+    unapplied: Sequence[Entry]
+    is_current: bool
+
+
+class Histories:
+    """Compares this member's history with those of its peers."""
+
+    def __init__(self, context: NodeContext, generations: Generations) -> None:
+        self._me = context.me
+        self._engine = context.loop.engine
+        self._replica = context.replica
+        self._generations = generations
+        self._previewed_end: TermEnd | None = None
+        self._previewed_moves: list[LogIndex] = []
+        """The indexes of the play among the entries that were unapplied when the log ended at `_previewed_end`."""
+
+    def compare(self, theirs: Lineage, committed: LogIndex, departures: Sequence[LogEnd]) -> Comparison:
+        """Compare the local log with a peer's.
+
+        Args:
+            theirs: The peer's latest report.
+            committed: The peer's commit index.
+            departures: Where the logs of other members ended when they left their generations.
+        """
+        shared = common_ancestor(self._generations.lineage(), theirs.line)
+        facts = self._engine.with_core(lambda core, now: self._read_log(core, now, theirs, shared, departures))
+        moves = self._moves(facts)
+        last_play = max((index for index in moves if index <= facts.confirmable), default=0)
+        # A fork commits its founder's whole log. The parent generation may yet overwrite the same entries.
+        is_peer_in_parent = shared.generation == theirs.line[0].generation
+        return Comparison(
+            end=facts.end,
+            shared=shared,
+            matched=facts.matched,
+            has_moves=max(moves) > facts.matched,
+            has_play=last_play > facts.matched,
+            is_loss_accepted=last_play <= facts.given_up,
+            is_final=not (is_peer_in_parent and committed < last_play <= facts.matched),
+            is_current=facts.is_current,
+        )
+
+    def _read_log(
+        self, core: Core, now: float, theirs: Lineage, shared: Ancestor, departures: Sequence[LogEnd]
+    ) -> _LogFacts:
+        log = core.log
+        applied = self._replica.applied_index
+        generation = self._engine.generation
+        is_in_parent = shared.generation == generation
+        matched = _matched_index(log, shared)
+        # The peer's figure refers to an earlier report, so it is used only for entries that cannot have changed.
+        if isinstance(theirs, LineageWithMoves) and (not is_in_parent or theirs.matched < log.base_index):
+            matched = max(matched, min(theirs.matched, shared.index))
+        if is_in_parent and _is_up_to_date(shared, log):
+            # Raft would let the fork's founder overwrite this log, because it had every entry that was committed
+            # with this member's help (Raft paper, section 5.4.1). This holds even if the logs cannot be compared.
+            matched = max(matched or log.last_index, core.commit_index)
+            confirmable = matched
+        else:
+            own = [each for each in (*departures, *self._implied_departure(log, theirs)) if self._holds(log, each)]
+            confirmable = last_confirmable(log, core.commit_index, self._me, own)
+        given_up = LogIndex(0)
+        listed = theirs.given_up if isinstance(theirs, LineageWithLogEnds) else None
+        # Only a group has an administrator who can speak for all members.
+        if listed is not None and self._generations.is_group and self._holds(log, listed):
+            given_up = listed.index
+        has_all_commits = log.last_index >= core.status(now).leader_commit_index
+        return _LogFacts(
+            end=TermEnd(log.last_term, log.last_index),
+            matched=matched,
+            confirmable=confirmable,
+            given_up=given_up,
+            unapplied=log.between(applied, log.last_index) if log.base_index <= applied <= log.last_index else (),
+            is_current=has_all_commits and log.term_at(applied) == core.term,
+        )
+
+    def _holds(self, log: LogReader, end: LogEnd) -> bool:
+        """Return whether the log that `end` describes is a prefix of the local log."""
+        return end.generation == self._engine.generation and log.term_at(end.index) == end.term
+
+    def _implied_departure(self, log: LogReader, theirs: Lineage) -> list[LogEnd]:
+        """Name the founder of a fork if there was only one other member. Older libraries do not report it."""
+        for child, parent in zip(theirs.line, theirs.line[1:], strict=False):
+            at = log.membership_at(parent.index)
+            if parent.generation != self._engine.generation or at is None or not parent.terms:
+                continue
+            others = at.membership.members - {self._me}
+            if len(others) == 1 and child.generation not in self._generations.visited():
+                return [LogEnd(min(others), parent.generation, parent.terms[0].term, parent.index)]
+        return []
+
+    def _moves(self, facts: _LogFacts) -> list[LogIndex]:
+        """Return the index of the last play that was applied, and those of any unapplied play that matters."""
+        replica = self._replica
+        if replica.applied_index + len(facts.unapplied) != facts.end.last_index:
+            return [facts.confirmable]  # a snapshot is being installed, and its contents are unknown
+        if replica.last_move_index > max(facts.matched, facts.given_up) or not facts.unapplied:
+            return [replica.last_move_index]
+        if self._previewed_end != facts.end:
+            self._previewed_moves = replica.preview_moves(facts.unapplied)
+            self._previewed_end = facts.end
+        return [replica.last_move_index, *self._previewed_moves]
+
+
+def last_confirmable(log: LogReader, committed: LogIndex, me: MemberId, departures: Sequence[LogEnd]) -> LogIndex:
+    """Return the index after which every quorum needed a member that had left without the entries.
+
+    Each of the `departures` must describe a prefix of `log`.
+    """
+    for index in sorted({each.index for each in departures if each.index >= committed}):
+        at = log.membership_at(index)
+        if at is None:
+            continue
+        # A member can return, but only through a membership change. One that left before the latest change may
+        # therefore be back. The others cannot return before the entry after `index` is committed.
+        absent = {each.member for each in departures if at.index <= each.index <= index}
+        # A leader can leave a joint membership without the outgoing voters, in an entry that this log lacks.
+        first = at.membership.leave_joint() if at.membership.is_joint else at.membership
+        later = [entry.membership for entry in log.between(index, log.last_index) if entry.membership]
+        if not any(_can_commit(each, absent, me) for each in (first, *later)):
+            return index
+    return log.last_index
+
+
+def _can_commit(membership: Membership, absent: Collection[MemberId], me: MemberId) -> bool:
+    # One of two voters may have continued as the only voter (see `raft.survivor`). Only its own log shows that.
+    may_have_survivor = len(membership.voters) == 2 and bool(membership.voters - {me, *absent})
+    return may_have_survivor or membership.can_reach_quorum(absent)
+
+
+def _is_up_to_date(fork: Ancestor, log: LogReader) -> bool:
+    """Return whether the log of a fork's founder was at least as up to date as `log`."""
+    if not fork.terms:
+        return False
+    return (fork.terms[0].term, fork.terms[0].last_index) >= (log.last_term, log.last_index)
+
+
+def _matched_index(log: LogReader, shared: Ancestor) -> LogIndex:
+    # The two logs diverge at the end of a term in one of them, or at the fork.
+    ends = {index for index, _ in log.last_terms(OWN_TERMS_MAX)}
+    ends |= {shared.index, *(end.last_index for end in shared.terms)}
+    return shared_index([(at, term) for at in sorted(ends) if (term := log.term_at(at))], shared)
+
+
+def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
+    """Return the highest index up to which the local log is known to match a peer's log.
+
+    Two logs that have the same term at an index are identical up to that index (Raft paper, section 5.3).
+
+    Args:
+        positions: the (index, term) pairs of the local log, in ascending order.
+        shared: describes the peer's log. `shared.terms` gives the last index of each recent term. `shared.index`
+            is an upper bound on the result.
+    """
+    ends = sorted((end.last_index, end.term) for end in shared.terms)
+    lasts = [last for last, _ in ends]
+    for index, term in reversed(positions):
+        if index > shared.index:
+            continue
+        at = bisect_left(lasts, index)
+        # If both logs have the same term at this index, they match up to here (Raft paper, section 5.3).
+        #
+        # The peer reports only where each term ends, so the start of its oldest reported term is unknown. The
+        # comparison is safe for that term too. Both logs received that term's entries from the same leader, so
+        # both match that leader's log at least up to this index.
+        if at < len(ends) and ends[at][1] == term:
+            return index
+        if at == 0:
+            break  # the peer reported no terms for older entries
+    return LogIndex(0)
+
+
+def common_ancestor(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor:
+    """Return the newest generation that is in both lineages, with the index up to which the logs can match.
+
+    The result's `terms` field is copied from the peer's list. If the fork is older than the lists reach, nothing
+    is known to match, and the index is 0.
+    """
+    own = {each.generation: each for each in mine}
+    for each in theirs:
+        if each.generation in own:
+            return Ancestor(each.generation, min(each.index, own[each.generation].index), each.terms)
+    return Ancestor(theirs[-1].generation, LogIndex(0), ())
