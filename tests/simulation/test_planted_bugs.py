@@ -14,7 +14,7 @@ from tests.support.tiers import long
 
 
 @pytest.mark.parametrize(
-    "bug", [*CORE_BUGS, *STACK_BUGS], ids=lambda bug: f"{STACK if bug.kind == STACK else 'core'}-{bug.name}"
+    "bug", [*CORE_BUGS, *STACK_BUGS], ids=lambda bug: f"{STACK if bug in STACK_BUGS else 'core'}-{bug.name}"
 )
 def test_a_planted_bug_is_found(bug):
     assert look_for(bug).how is not None, f"the bug was not detected within {bug.seeds_max} seeds"

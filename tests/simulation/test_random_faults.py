@@ -23,12 +23,14 @@ SEEDS = {
     "core": (*range(6), 8, 9, 10, 14, 15, 17, 21, 22, 23),
     "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32),
     "survivor": tuple(range(12)),
+    "forks": tuple(range(12)),
 }
 """Quick seeds that together cover all expected events. Use `python -m tests.simulation` to find others."""
 LONG_SEEDS = {
     "core": (6, 7, 11, 12, 13, 16, 18, 19, 20, 113, 221),
     "stack": (0, 2, 3, 5, 6, 7, 9, 30, 61),
     "survivor": tuple(range(12, 40)),
+    "forks": tuple(range(12, 100)),
 }
 ALSO_EXPECTED = {
     "core": ("witness led", "fitness changed", "snapshot kept", "stopped: higher term"),
@@ -37,9 +39,10 @@ ALSO_EXPECTED = {
         "MemberDisconnected",
     ),
     "survivor": (),
+    "forks": (),
 }  # fmt: skip
 """Events that `SEEDS` must cover in addition to `Level.must_occur`."""
-INCONCLUSIVE_SHARE_MAX = {"core": 1 / 20, "stack": 1 / 10, "survivor": 1 / 10}
+INCONCLUSIVE_SHARE_MAX = {"core": 1 / 20, "stack": 1 / 10, "survivor": 1 / 10, "forks": 1 / 10}
 """The limit on the share of runs that cannot check liveness, because the healthy members lost their quorum."""
 
 
@@ -94,6 +97,7 @@ def test_the_median_election_takes_under_a_second_and_none_takes_fifteen():
     ("level", "seeds"),
     [
         case("core", (4, 9, 10)),
+        case("forks", (1,)),
         case("stack", (27,)),  # has storage files
         *(case("stack", (seed,), is_long=True) for seed in (3, 5, 11, 16, 20)),
     ],

@@ -1,6 +1,7 @@
 """A common interface to the two simulators: "core" runs bare Raft cores, and "stack" runs complete members.
 
-"survivor" is the full stack with `survivor_continues`, in short runs of small clusters that crash often.
+"survivor" is the full stack with `survivor_continues`, in short runs of small clusters that crash often. In
+"forks", the players also continue alone and rejoin.
 
 A `Variation` reduces the run that a seed generates: it can shorten the fault phase, disable faults, or start with
 fewer members. Every variation can be expressed as command-line options, so every run can be replayed.
@@ -18,6 +19,7 @@ from failover.testing.simulation.faults import Faults as StackFaults
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.trial import FAULT_PHASE_S as STACK_STORMY_S
 from failover.testing.simulation.trial import ClusterTrial, TrialResult
+from tests.simulation.support import forks
 from tests.simulation.support.core.plan import FAULT_WEIGHTS, Plan
 from tests.simulation.support.core.simulation import Faults as CoreFaults
 from tests.simulation.support.core.trial import FAULT_PHASE_S, Trial
@@ -158,6 +160,13 @@ def survivor_members(seed: int) -> int:
     return random.Random(f"survivor members {seed}").choice((2, 2, 2, 2, 2, 3, 3, 3, 4, 5))
 
 
+def fork_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
+    seconds = variation.seconds or forks.FAULT_PHASE_S
+    return forks.ForkTrial(
+        seed, seconds=seconds, members=variation.members, without=variation.without, trace=trace
+    )
+
+
 LEVELS = {
     "core": Level(
         "core",
@@ -199,5 +208,14 @@ LEVELS = {
         60,
         survivor_trial,
         survivor_members,
+    ),
+    "forks": Level(
+        "forks",
+        forks.FAULT_PHASE_S,
+        tuple(forks.WEIGHTS),
+        ("GenerationBegan", "Rejoined", "rejoin", "split", "split while paused", "crash", "close"),
+        60,
+        fork_trial,
+        forks.member_count,
     ),
 }  # fmt: skip

@@ -18,10 +18,12 @@ from failover.testing.simulation.trial import ClusterTrial
 from tests.simulation.support.core.plan import Plan
 from tests.simulation.support.core.rules import CoreRules
 from tests.simulation.support.core.trial import Trial
+from tests.simulation.support.forks import ForkTrial
 
 Patch = pytest.MonkeyPatch
 Plant = Callable[[Patch], None]
 STACK = "stack"
+FORKS = "forks"
 CORE_SEEDS_MAX, STACK_SEEDS_MAX = 60, 24
 
 
@@ -31,7 +33,7 @@ class Bug:
 
     plant: Plant
     kind: str
-    """The kind of `Plan` for the core simulator, or `STACK` for the full-stack simulator."""
+    """The kind of `Plan` for the core simulator, or `STACK` or `FORKS` for complete members."""
     first_seed: int = 0
     """A seed that exposes the bug early. The search wraps around, so a stale value only slows it down."""
     options: dict[str, Any] = field(default_factory=dict)
@@ -41,6 +43,8 @@ class Bug:
         """Run one seed of the kind of run that exposes this bug."""
         if self.kind == STACK:
             ClusterTrial(seed, **self.options).run()
+        elif self.kind == FORKS:
+            ForkTrial(seed).run()
         else:
             Trial(seed, plan=Plan.draw(seed, self.kind)).run()
 
@@ -74,7 +78,7 @@ def look_for(bug: Bug, *, by_effect: bool = False) -> Found:
             detected.
     """
     began = time.monotonic()
-    detection = Violation if bug.kind == STACK else AssertionError  # a Violation is an AssertionError too
+    detection = Violation if bug.kind in (STACK, FORKS) else AssertionError  # a Violation is an AssertionError too
     with Patch.context() as patch:
         bug.plant(patch)
         if by_effect:

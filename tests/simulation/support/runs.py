@@ -86,7 +86,9 @@ class Mixture:
     first: int
     given_s: Counter[str] = field(default_factory=Counter)
     given: Counter[str] = field(default_factory=Counter)
-    mean_s: dict[str, float] = field(default_factory=lambda: {"core": 0.3, "stack": 1.0, "survivor": 1.0})
+    mean_s: dict[str, float] = field(
+        default_factory=lambda: {"core": 0.3, "stack": 1.0, "survivor": 1.0, "forks": 2.0}
+    )
     """Moving average of the wall-clock time of one run, by level."""
 
     def __iter__(self) -> Iterator[tuple[str, int]]:

@@ -7,6 +7,7 @@ import trio
 
 from failover.events import StopHost
 from failover.messages import Verdict
+from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.requests.host_session import HostSession, Request
 from failover.node.requests.reads import ReadBarriers
 from failover.node.runtime.engine import Engine
@@ -24,7 +25,7 @@ from tests.simulation.support.core_bugs import (
     restart_forgets_promises,
     votes_while_promised,
 )
-from tests.simulation.support.planted import STACK, Bug
+from tests.simulation.support.planted import FORKS, STACK, Bug
 
 
 def silence_counts_as_an_exit(patch: pytest.MonkeyPatch) -> None:
@@ -126,6 +127,21 @@ def host_does_not_check_its_lease(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(HostSession, "check", lambda self: None)
 
 
+def side_without_a_quorum_gives_up(patch: pytest.MonkeyPatch) -> None:
+    """After five seconds without a quorum, a member joins any side that has a host, as in version 0.3.0."""
+    is_safe = GenerationMeetings._is_safe_to_leave
+
+    def is_safe_or_paused(self, comparison):
+        return is_safe(self, comparison) or self._loop.clock() - self._no_quorum_since >= 5.0
+
+    patch.setattr(GenerationMeetings, "_is_safe_to_leave", is_safe_or_paused)
+
+
+def unapplied_moves_do_not_count(patch: pytest.MonkeyPatch) -> None:
+    """A restarted member applies nothing without a quorum, so it believes that it has nothing to lose."""
+    patch.setattr(Replica, "preview_moves", lambda self, entries: [])
+
+
 PAUSES = Faults(
     every_s=0.3,
     kinds=frozenset(
@@ -142,6 +158,8 @@ PAIR = {
     "faults": Faults(every_s=0.4, kinds=frozenset({FaultKind.CUT_HOST, FaultKind.HEAL}), sqlite_fraction=0.0),
 }
 STACK_BUGS = (
+    Bug(side_without_a_quorum_gives_up, FORKS),
+    Bug(unapplied_moves_do_not_count, FORKS),
     Bug(silence_counts_as_an_exit, STACK, 0, PAIR),
     Bug(clock_is_read_before_the_socket, STACK, 2),
     Bug(read_numbers_restart_at_one, STACK, 15),
