@@ -8,6 +8,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 
 from failover.ids import LogIndex
 from failover.raft.effects import SnapshotMeta
@@ -77,8 +78,13 @@ class ApplyProgress:
         self._restart_counting()
         return True
 
-    def on_snapshot_stored(self, meta: SnapshotMeta | None, now: float) -> LogIndex | None:
+    def on_snapshot_stored(
+        self, meta: SnapshotMeta | None, now: float, catch_up_indexes: Iterable[LogIndex] = ()
+    ) -> LogIndex | None:
         """Compact the log after a snapshot has been stored. `meta` is None if storing it failed.
+
+        Followers are waiting for the entries after each of `catch_up_indexes`. A follower's entries are retained
+        only if all of them are still in the log and fit into `Timing.kept_bytes`, because a part is of no use.
 
         Returns the last index that was dropped from the log, or None if no entries were dropped.
         """
@@ -94,6 +100,9 @@ class ApplyProgress:
         upto = max(LogIndex(meta.last_index - timing.kept_entries), log.base_index)
         while log.size_between(upto, meta.last_index) > timing.kept_bytes:
             upto = LogIndex(upto + 1)
+        for index in catch_up_indexes:
+            if log.base_index <= index < upto and log.size_between(index, meta.last_index) <= timing.kept_bytes:
+                upto = index
         if upto <= log.base_index:
             return None
         log.compact_to(upto)

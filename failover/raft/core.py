@@ -524,7 +524,10 @@ class Core:
         """
         self._check_lease(now)
         self._state.keeping = None
-        if (upto := self._state.apply_progress.on_snapshot_stored(meta, now)) is not None:
+        catch_up_indexes = []
+        if meta is not None and self._leader_role is not None:
+            catch_up_indexes = self._leader_role.replication.catch_up_indexes(meta.last_index, now)
+        if (upto := self._state.apply_progress.on_snapshot_stored(meta, now, catch_up_indexes)) is not None:
             self._state.disk_progress.compact_to(upto)
 
     def on_snapshot_installed(self, now: float, *, succeeded: bool = True) -> None:

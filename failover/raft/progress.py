@@ -36,6 +36,13 @@ The first retry is immediate. After that, the delay doubles from `SNAPSHOT_BACKO
 """
 REACHABLE_S = 1.0
 """A follower that has responded within this time counts as reachable."""
+SNAPSHOT_SILENCE_MAX_S = 15.0
+"""How long a follower that is receiving a snapshot may be unresponsive before its entries are no longer retained.
+
+The network layer abandons a stalled snapshot transfer after the same time.
+"""
+LAG_GROWTH_MAX = 2
+"""The factor by which a follower's lag may grow after a snapshot before its entries are no longer retained."""
 FAST_RETRANSMIT_BYTES_MAX = 1024
 """The largest append, in bytes, that is retransmitted early when a follower reports a gap.
 
@@ -151,6 +158,8 @@ class Progress:
         """
         self._snapshot_due = -math.inf
         self._snapshot_backoff_s = 0.0
+        self._lag_max = 0
+        """The most entries that the leader retains for this follower once it has installed a snapshot."""
 
     # --- health ---
 
@@ -345,6 +354,26 @@ class Progress:
     def on_snapshot_arrived(self) -> None:
         """Record that the whole snapshot has reached the follower. The follower might not have stored it yet."""
         self._has_snapshot_arrived = self.sending is SNAPSHOT
+
+    def on_snapshot_installed(self, lag: int) -> None:
+        """Record that the follower has installed the snapshot, and is still `lag` entries behind the leader."""
+        self._lag_max = LAG_GROWTH_MAX * lag
+
+    def catch_up_index(self, snapshot_index: LogIndex, now: float) -> LogIndex | None:
+        """Return the index after which compaction should retain the entries for this follower, or None.
+
+        A follower that is sent a snapshot needs the entries after it next. If the leader deleted them in favor of
+        its newer snapshot at `snapshot_index`, the follower could download one snapshot after another forever.
+
+        A follower whose lag keeps growing after the download is dead or too slow for the log. Retaining entries
+        would not help it, whereas another snapshot lets it skip ahead.
+        """
+        if self.sending is SNAPSHOT:
+            is_responsive = self.heard_at > now - SNAPSHOT_SILENCE_MAX_S
+            return self._snapshot_index if is_responsive else None
+        if snapshot_index - self.match_index <= self._lag_max:
+            return self.match_index
+        return None
 
     def predates_snapshot(self, index: LogIndex) -> bool:
         """Return whether a snapshot is being sent, and `index` comes before that snapshot's last entry."""

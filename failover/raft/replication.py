@@ -61,6 +61,8 @@ class Replication:
             if index > progress.match_index:
                 progress.end_snapshot(log.last_index)  # the snapshot that the follower installed is outdated
             return
+        if progress.sending is SNAPSHOT:
+            progress.on_snapshot_installed(lag=log.last_index - index)
         if progress.record_match(index, now):
             if index > self._state.commit_index:
                 self.advance_commit(now)
@@ -139,6 +141,11 @@ class Replication:
             progress.on_snapshot_arrived()
         elif progress is not None:
             progress.on_snapshot_failed(self._state.log.last_index, now)
+
+    def catch_up_indexes(self, snapshot_index: LogIndex, now: float) -> list[LogIndex]:
+        """Return `Progress.catch_up_index` for each follower that has one."""
+        indexes = (progress.catch_up_index(snapshot_index, now) for progress in self.progress.values())
+        return [index for index in indexes if index is not None]
 
     # --- committing ---
 

@@ -131,14 +131,15 @@ class Timing:
     kept_entries: int = 5_000
     """The number of log entries retained after compaction. Must not exceed `snapshot_entries`.
 
-    These entries let a briefly disconnected follower catch up without a snapshot.
+    These entries let a briefly disconnected follower catch up without a snapshot. The leader retains more, up to
+    `kept_bytes`, for a follower that is catching up from a snapshot.
     """
     kept_bytes: int = 64 * 1024 * 1024
     """The maximum size of the log entries retained after compaction, in memory and on disk.
 
     Keep this limit many times larger than `snapshot_bytes`. While a follower is receiving a snapshot, the leader
-    keeps appending entries, and the follower needs those entries next. If the leader has already deleted them, the
-    follower needs another snapshot. In a busy cluster, such a follower might never catch up.
+    keeps appending entries, and the follower needs those entries next. If they exceed this limit, the follower
+    needs another snapshot. In a busy cluster, such a follower might never catch up.
     """
     voter_grace_s: float = 2.0
     """How long a voter may be unresponsive before a learner replaces it, if that improves fault tolerance."""

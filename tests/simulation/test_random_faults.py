@@ -22,8 +22,8 @@ ROOT = Path(__file__).parents[2]
 SEEDS = {
     "core": (*range(6), 8, 9, 10, 14, 15, 17, 21, 22, 23),
     "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32),
-    "survivor": tuple(range(12)),
     "forks": tuple(range(12)),
+    "survivor": (*range(12), 10250),  # in 10250, the leader compacts faster than a learner installs a snapshot
 }
 """Quick seeds that together cover all expected events. Use `python -m tests.simulation` to find others."""
 LONG_SEEDS = {

@@ -104,7 +104,7 @@ def test_a_snapshot_made_obsolete_by_compaction_is_followed_by_a_newer_one():
     """The log is compacted further during the transfer, so the follower needs more. Found by simulation seed
     593.
     """
-    leader = probe_behind(compacted_leader())
+    leader = probe_behind(compacted_leader(replace(NONE_KEPT, kept_bytes=0)))
     first = leader.core.log.base_index
     for _ in range(12):
         leader.propose()
@@ -117,7 +117,7 @@ def test_a_snapshot_made_obsolete_by_compaction_is_followed_by_a_newer_one():
 
 def test_a_rejection_that_reveals_an_obsolete_snapshot_triggers_a_newer_one():
     """The scenario of seed 593, but the follower's acknowledgment of the snapshot is lost."""
-    leader = probe_behind(compacted_leader())
+    leader = probe_behind(compacted_leader(replace(NONE_KEPT, kept_bytes=0)))
     first = leader.core.log.base_index
     for _ in range(12):
         leader.propose()
@@ -402,3 +402,61 @@ def test_the_tail_kept_after_a_snapshot_is_bounded_in_bytes():
     leader.core.on_snapshot_stored(meta(index, leader.core.term), leader.now)
     leader.round()
     assert index - leader.core.log.base_index == 4
+
+
+def commit_and_compact(leader: Bench) -> None:
+    """Commit ten entries without follower C, and store a snapshot of them."""
+    for _ in range(10):
+        leader.propose()
+    leader.answer_appends(B)
+    take_snapshot(leader)
+
+
+def acknowledge(leader: Bench, index: int) -> None:
+    leader.get(C, AppendResponse(leader.core.term, True, LogIndex(index)))
+
+
+def slow_download(timing: Timing = NONE_KEPT) -> tuple[Bench, LogIndex]:
+    """Return a leader that has compacted three times while sending C a snapshot, and that snapshot's index."""
+    leader = probe_behind(compacted_leader(timing))
+    index = leader.core.log.snapshot_index
+    for _ in range(3):
+        commit_and_compact(leader)
+    assert leader.core.log.base_index == index
+    return leader, index
+
+
+def test_a_follower_that_gains_on_the_log_needs_only_one_snapshot():
+    leader, index = slow_download()
+    while index < leader.core.log.last_index:
+        acknowledge(leader, index)
+        commit_and_compact(leader)
+        assert leader.core.log.base_index == index
+        index += 12
+    assert leader.snapshots_sent == [C]
+
+
+@pytest.mark.parametrize("pace", [0, 5], ids=["dead", "too slow"])
+def test_no_entries_are_retained_for_a_follower_that_keeps_falling_behind(pace):
+    leader, index = slow_download()
+    for step in range(6):
+        acknowledge(leader, index + pace * step)
+        commit_and_compact(leader)
+    assert leader.core.log.base_index == leader.core.log.snapshot_index
+
+
+@pytest.mark.parametrize(("silence_s", "is_retained"), [(3, True), (16, False)])
+def test_entries_are_retained_through_a_brief_outage_during_the_download_only(silence_s, is_retained):
+    leader, index = slow_download()
+    leader.keep_lease(silence_s, B)
+    commit_and_compact(leader)
+    assert leader.core.log.base_index == (index if is_retained else leader.core.log.snapshot_index)
+
+
+def test_a_download_that_never_ends_retains_at_most_kept_bytes():
+    leader, _ = slow_download(replace(NONE_KEPT, kept_bytes=3_000))
+    log = leader.core.log
+    for _ in range(5):
+        commit_and_compact(leader)
+        assert log.size_between(log.base_index, log.snapshot_index) <= 3_000
+    assert log.base_index == log.snapshot_index
