@@ -18,6 +18,10 @@ class TestRoslyn(CSharpChecks):
 class TestGodot4(GodotChecks):
     runtime = "godot4"
 
+    def test_a_request_that_exceeds_the_sockets_buffer_fails(self, project):
+        project.start(BODY_SIZE="2000000")
+        assert project.outcome() == "MalformedBytes"
+
     def test_an_intel_mac_does_not_fall_back_to_an_arm64_sidecar(self, project):
         addon = project.folder / "failover_game.gd"
         addon.write_bytes(addon.read_bytes().replace(b"OS.get_name()", b'"macOS"'))

@@ -9,6 +9,7 @@ extends Node
 
 const PART_SIZE := 30000
 const BUFFER_SIZE := 1 << 20
+const MESSAGE_SIZE_MAX := 256 * 1024
 const START_MS := 30000
 
 var me := ""  # this player's member ID
@@ -120,6 +121,10 @@ func request(body) -> Dictionary:
 
 # Send a message to the sidecar and return its response.
 func ask(type: String, fields := {}) -> Dictionary:
+	# The socket drops a message that exceeds its buffer, so the sidecar could not report the error.
+	var size := JSON.stringify(fields).to_utf8_buffer().size()
+	if size > MESSAGE_SIZE_MAX:
+		return {"error": "MalformedBytes", "words": "a message must be at most %d bytes, got %d" % [MESSAGE_SIZE_MAX, size]}
 	_last_message_id += 1
 	var id := _last_message_id
 	if not notify(type, fields.merged({"id": id})):

@@ -23,5 +23,6 @@ func play():
 	game.sidecar_arguments = OS.get_environment("OPTIONS").split(" ")
 	var answer = await game.resume()
 	if not answer.has("error"):
-		answer = await game.request(1)
+		var size := OS.get_environment("BODY_SIZE").to_int()
+		answer = await game.request("x".repeat(size))
 	print("outcome: ", answer.get("error", "played"), " ", answer.get("words", ""))
