@@ -6,6 +6,7 @@
 - `connections` implements the two transports: JSON lines over TCP, and WebSocket.
 - `game` represents the connected game.
 - `messages` has one method for each message that the game can send.
+- `pending_calls` tracks the calls that are waiting for their command.
 - `state_streamer` streams the replicated state to the game.
 - `hosting` forwards the players' requests to the game while the member is the host.
 - `machine` is the state machine: a `ServiceMachine` plus the game's commands since its last snapshot.

@@ -61,6 +61,14 @@ def is_id(value: object) -> bool:
     return type(value) is int and 0 <= value <= ID_MAX
 
 
+def error_message(number: object, error: failover.FailoverError) -> Object:
+    """Return the report of `error`: an `answer` if `number` is a valid ID, and otherwise an `error` message."""
+    fields = {"error": type(error).__name__, "words": str(error)}
+    if is_id(number):
+        return {"type": "answer", "id": number, **fields}
+    return {"type": "error", **fields}
+
+
 def read_untrusted(calls: Mapping[str, Call], message: Any) -> tuple[Call, dict[str, Any]]:
     """Validate a message and return its handler and keyword arguments.
 

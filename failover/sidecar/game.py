@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
@@ -11,8 +13,11 @@ import trio
 import failover
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar import json_text
-from failover.sidecar.calls import Call, Object, is_id, read_untrusted
+from failover.sidecar.calls import Call, Object, error_message, read_untrusted
 from failover.sidecar.connections import Connection
+from failover.sidecar.pending_calls import PendingCalls
+
+log = logging.getLogger("failover")
 
 NONCE_SIZE = 8
 IN_FLIGHT_MAX = 256
@@ -20,8 +25,8 @@ IN_FLIGHT_MAX = 256
 ANSWERED: Final = object()
 """A sentinel that a message handler returns so that no `answer` message is sent to the game.
 
-Handlers that submit a command return this value. The game later receives the committed command, which serves as
-the response.
+Handlers that submit a command return this value. They add the call to `Game.pending`, which provides the
+response later.
 """
 
 
@@ -38,64 +43,96 @@ class Game:
         """The handlers for the messages that the game may currently send, keyed by message type."""
         self.received = trio.Event()
         """An event that is set when the game's next message arrives, and is then replaced with a new one."""
-        self._nonce = nonce
+        self.pending = PendingCalls(nonce)
         self._connection = connection
-        self._sending = trio.StrictFIFOLock()
+        self._outbox: deque[tuple[list[bytes], trio.Event]] = deque()
+        """The batches of lines that have not been written yet, each with the event that is set afterward."""
+        self._idle_writer = trio.lowlevel.ParkingLot()
+        self._is_closed = False
         self._in_flight = 0
 
     async def send(self, *messages: Object) -> None:
-        """Send messages to the game, waiting if the game is slow to read. Does nothing if it has disconnected."""
-        if messages:
-            lines = [json_text.encode(message) for message in messages]
-            with suppress(trio.BrokenResourceError, trio.ClosedResourceError):
-                async with self._sending:
-                    await self._connection.send(lines)
+        """Send messages to the game, waiting if the game is slow to read. Does nothing if it has disconnected.
 
-    def tag(self, number: int) -> bytes:
-        """Return a tag that identifies this connection and the request ID `number`.
-
-        The tag is stored with the requested command. Once the command is committed, `id_of` recovers the request
-        ID from the tag.
+        The messages are sent even if the caller is canceled. The connection outlives the tasks of a host or a
+        member, and an interrupted write would lose responses or leave half a line.
         """
-        return self._nonce + number.to_bytes(8, "big")
+        if messages:
+            self.send_nowait(*messages)
+            await self.flush()
 
-    def id_of(self, tag: bytes) -> int | None:
-        """Return the request ID encoded in `tag`, or None if the tag belongs to another connection."""
-        is_own = len(tag) == NONCE_SIZE + 8 and tag.startswith(self._nonce)
-        return int.from_bytes(tag[NONCE_SIZE:], "big") if is_own else None
+    def send_nowait(self, *messages: Object) -> None:
+        """Queue messages for the game."""
+        if messages and not self._is_closed:
+            lines = [json_text.encode(message) for message in messages]
+            self._outbox.append((lines, trio.Event()))
+            self._idle_writer.unpark()
+
+    async def flush(self) -> None:
+        """Wait until the messages that are queued now have been written, or the game has disconnected."""
+        if self._outbox:
+            _, written = self._outbox[-1]
+            await written.wait()
+        else:
+            await trio.lowlevel.checkpoint()
+
+    async def _write_outbox(self) -> None:
+        try:
+            while True:
+                if not self._outbox:
+                    await self._idle_writer.park()
+                lines, written = self._outbox[0]
+                with suppress(trio.BrokenResourceError, trio.ClosedResourceError):
+                    await self._connection.send(lines)
+                self._outbox.popleft()
+                written.set()
+        finally:
+            self._is_closed = True
+            for _, written in self._outbox:
+                written.set()
 
     async def listen(self) -> None:
         """Handle the game's messages until it disconnects.
 
         Synchronous handlers run in arrival order. Asynchronous handlers start in that order and run concurrently.
-        Raises MalformedBytes on a protocol violation that makes the connection unusable.
+        A protocol violation that makes the connection unusable is reported to the game, and raises MalformedBytes.
         """
         async with open_unwrapping_nursery() as nursery:
-            while (line := await self._connection.receive_untrusted()) is not None:
-                message: Any = None
-                self.received.set()
-                self.received = trio.Event()
-                try:
-                    message = json_text.read_untrusted(line)
-                    call, fields = read_untrusted(self.calls, message)
-                    if not call.is_async:
-                        await self._answer(message, call.function(**fields))
-                        continue
-                    # Requests that wait through a pause must not block the message that ends the pause.
-                    reserve = 1 if message["type"] == "continue_alone" else 0
-                    if self._in_flight >= IN_FLIGHT_MAX + reserve:
-                        raise failover.UsageError(
-                            "too many messages are awaiting a response from the sidecar (the limit is "
-                            f"{IN_FLIGHT_MAX})"
-                        )
-                except failover.FailoverError as error:
-                    await self.send_error(message, error)
-                    continue
-                self._in_flight += 1
-                # The handler runs up to its first checkpoint before the next message is read. For example, `hello`
-                # has then enabled a `close` that arrived together with it.
-                await nursery.start(self._run_handler, message, call, fields)
+            nursery.start_soon(self._write_outbox)
+            try:
+                while (line := await self._connection.receive_untrusted()) is not None:
+                    self.received.set()
+                    self.received = trio.Event()
+                    await self._dispatch(line, nursery)
+            except failover.MalformedBytes as error:
+                await self.send(error_message(None, error))
+                raise
             nursery.cancel_scope.cancel()
+
+    async def _dispatch(self, line: bytes, nursery: trio.Nursery) -> None:
+        try:
+            message = json_text.read_untrusted(line)
+        except failover.MalformedBytes as error:
+            await self.send(error_message(json_text.find_id_untrusted(line), error))
+            return
+        try:
+            call, fields = read_untrusted(self.calls, message)
+            if not call.is_async:
+                await self._answer(message, call.function(**fields))
+                return
+            # Requests that wait through a pause must not block the message that ends the pause.
+            reserve = 1 if message["type"] == "continue_alone" else 0
+            if self._in_flight >= IN_FLIGHT_MAX + reserve:
+                raise failover.UsageError(
+                    f"too many messages are awaiting a response from the sidecar (the limit is {IN_FLIGHT_MAX})"
+                )
+        except Exception as error:
+            await self._send_error(message, error)
+            return
+        self._in_flight += 1
+        # The handler runs up to its first checkpoint before the next message is read. For example, `hello` has
+        # then enabled a `close` that arrived together with it.
+        await nursery.start(self._run_handler, message, call, fields)
 
     async def _run_handler(
         self, message: Object, call: Call, fields: dict[str, Any], task_status: trio.TaskStatus[None]
@@ -103,8 +140,8 @@ class Game:
         task_status.started()
         try:
             await self._answer(message, await call.function(**fields))
-        except failover.FailoverError as error:
-            await self.send_error(message, error)
+        except Exception as error:
+            await self._send_error(message, error)
         finally:
             self._in_flight -= 1
 
@@ -112,14 +149,10 @@ class Game:
         if "id" in message and value is not ANSWERED:
             await self.send({"type": "answer", "id": message["id"], "value": value})
 
-    async def send_error(self, message: Any, error: failover.FailoverError) -> None:
-        """Tell the game that handling `message` failed with `error`.
-
-        If `message` has an ID, the game receives an `answer` message with that ID. Otherwise it receives an
-        `error` message.
-        """
-        fields = {"error": type(error).__name__, "words": str(error)}
+    async def _send_error(self, message: Any, error: Exception) -> None:
+        """Report to the game that handling `message` failed with `error`."""
+        if not isinstance(error, failover.FailoverError):
+            log.error("unexpected error while handling a message from the game", exc_info=error)
+            error = failover.OutcomeUnknown(f"unexpected error in the sidecar: {error!r:.200}; see its log")
         number = message.get("id") if isinstance(message, dict) else None
-        await self.send(
-            {"type": "answer", "id": number, **fields} if is_id(number) else {"type": "error", **fields}
-        )
+        await self.send(error_message(number, error))

@@ -103,11 +103,11 @@ class Hosting:
         if self.host is not None and self._decides and self.host.is_running():
             self.host.alive()
 
-    def propose(self, epoch: str, body: bytes, number: int | None, tag: bytes) -> None:
+    def propose(self, epoch: str, body: bytes, number: int | None, tag: bytes) -> bytes:
         """Propose a command to the Raft log on behalf of the host's game.
 
         To accept a player's pending request, pass the request's number as `number`. If `number` is None, the
-        command is the game's own. The game can then recognize the committed command by `tag`.
+        command is the game's own. Returns the command's tag, which is the request's tag or else `tag`.
 
         Raises NotHost if this member is not the host, or if `epoch` is out of date. Raises UsageError if an
         argument is invalid. In both cases, nothing is proposed.
@@ -117,6 +117,7 @@ class Hosting:
             tag, _ = parts_untrusted(request.body[1:])
         host.propose(command(tag, body), request)
         self._pending.pop(number or 0, None)
+        return tag
 
     def refuse(self, epoch: str, number: int, why: str) -> None:
         """Refuse the pending request with the given number.

@@ -90,8 +90,7 @@ class Listener:
             game.calls = calls_of(_Handshake(self, game, hello_scope))
             try:
                 await game.listen()
-            except failover.MalformedBytes as error:
-                await game.send_error(None, error)
+            except failover.MalformedBytes:
                 with trio.move_on_after(LINGER_S):
                     while await stream.receive_some(RECEIVE_SIZE):
                         # Discard the input, because closing a socket with unread data could reset the connection

@@ -19,10 +19,11 @@ from failover.machines import ABSENT, Absent
 from failover.machines.coding import number
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar import json_text
-from failover.sidecar.calls import Object
+from failover.sidecar.calls import ID_MAX, Object
 from failover.sidecar.game import ANSWERED, Game
 from failover.sidecar.hosting import Hosting
 from failover.sidecar.machine import BODY_SIZE_MAX, DIGEST, command
+from failover.sidecar.pending_calls import PendingCall
 from failover.sidecar.session import DEFAULT_TIMEOUT_S, Session
 from failover.sidecar.state_streamer import StateStreamer
 
@@ -45,16 +46,31 @@ class Messages:
         With `wait`, the default timeout does not run while the game is paused. Any other `request_timeout_s` is
         the game's own choice, and always applies.
         """
-        encoded = command(self._game.tag(id), _encode_body(body, BODY_SIZE_MAX))
-        if not wait or self._session.request_timeout_s != DEFAULT_TIMEOUT_S:
-            await self._member.request(encoded)
-            return ANSWERED
+        pending = self._game.pending
+        call = PendingCall(id, pending.new_tag())
+        encoded = command(call.tag, _encode_body(body, BODY_SIZE_MAX))
+        deadline = trio.current_time() + self._session.request_timeout_s
+        pending.add(call)
+        try:
+            if wait and self._session.request_timeout_s == DEFAULT_TIMEOUT_S:
+                await self._request_through_pauses(encoded)
+            else:
+                await self._member.request(encoded)
+                call.deadline = deadline
+            call.is_confirmed = True
+        except Exception:
+            # The command can reach the game although the host's reply never arrives.
+            if pending.remove(call):
+                raise
+        return ANSWERED
+
+    async def _request_through_pauses(self, encoded: bytes) -> None:
         # This is one request however long it waits, so the host recognizes every retransmission.
         async with open_unwrapping_nursery() as nursery:
             nursery.start_soon(self._time_out_unless_paused, nursery.cancel_scope)
             await self._member.request(encoded, math.inf)
             nursery.cancel_scope.cancel()
-            return ANSWERED
+            return
         raise failover.OutcomeUnknown(
             f"no response within {DEFAULT_TIMEOUT_S:g} s; the request may have been applied, so check the state"
         )
@@ -83,6 +99,8 @@ class Messages:
         The sidecar compares the hash with those that the other players' games report for the same index. Equal
         states must have equal hashes.
         """
+        if not 0 <= index <= ID_MAX:
+            raise failover.UsageError(f"`index` must be the one from a `digest` message, got {index!r:.40}")
         short = hashlib.blake2b(json_text.encode(digest), digest_size=16).digest()
         await self._member.request(number(DIGEST, 1) + number(index) + short)
 
@@ -101,8 +119,20 @@ class Messages:
 
         To accept a pending request from a player, pass the number of that request in the `request` field.
         """
-        tag = b"" if id is None else self._game.tag(id)
-        self._hosting.propose(epoch, _encode_body(body, BODY_SIZE_MAX), request, tag)
+        encoded = _encode_body(body, BODY_SIZE_MAX)
+        if id is None:
+            self._hosting.propose(epoch, encoded, request, b"")
+            return ANSWERED
+        tag = self._hosting.propose(epoch, encoded, request, self._game.pending.new_tag())
+        assert self._hosting.host is not None
+        call = PendingCall(
+            id,
+            tag,
+            deadline=trio.current_time() + self._session.request_timeout_s,
+            epoch=self._hosting.host.epoch,
+            accepted_body=None if request is None else encoded,
+        )
+        self._game.pending.add(call)
         return ANSWERED
 
     def refuse(self, epoch: str, request: int, why: str = "") -> None:

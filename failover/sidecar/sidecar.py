@@ -110,6 +110,9 @@ class Sidecar:
             ready(listeners[0].socket.getsockname()[1])
             self._nursery.start_soon(self._open_from_options)
             await self._watch.ending.wait()
+            if self._listener.game is not None:
+                with trio.move_on_after(FINAL_MESSAGE_TIMEOUT_S):
+                    await self._listener.game.flush()  # the response to `close` is still queued
             self._nursery.cancel_scope.cancel()
 
     async def _open_from_options(self) -> None:
@@ -214,6 +217,8 @@ class Sidecar:
             try:
                 await self._attach()
                 yield member
+                if (game := self._listener.game) is not None:
+                    game.send_nowait(*game.pending.expire())  # this member will deliver no more commands
                 if self._final_event is not None and self._listener.game is not None:
                     with trio.move_on_after(FINAL_MESSAGE_TIMEOUT_S):
                         await self._listener.game.send(event_message(self._final_event))

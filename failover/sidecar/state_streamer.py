@@ -44,7 +44,7 @@ STATE_SIZE_MAX = 64 * 1024 * 1024
 BATCH_INTERVAL_S = 0.005
 """Seconds between batches of unreliable messages, so that messages from many players share one write."""
 POLL_INTERVAL_S = 0.5
-"""Seconds between checks for changes to the member list and to the relay's state."""
+"""Seconds between checks for changes to the member list and to the relay's state, and for overdue calls."""
 
 
 class StateStreamer:
@@ -83,6 +83,7 @@ class StateStreamer:
         last of those commands.
         """
         self._parts: list[bytes] = []
+        self._has_overdue_calls = False
 
     def wake(self) -> None:
         """Wake the streaming task to check for new data to send."""
@@ -107,13 +108,15 @@ class StateStreamer:
             async with open_unwrapping_nursery() as nursery:
                 for task in (self._poll_status, self._forward_unreliable, self._wait_until_current):
                     nursery.start_soon(task)
+                nursery.start_soon(self._detect_missing_commands)
                 await self._stream_state()
 
     async def _stream_state(self) -> None:
         while True:
             self._wakeup = trio.Event()
             # The snapshot goes first, because a game has no state to draw until it has been restored.
-            messages = [*self._restored(), *self._events(), *self._commands()] or list(self._keys())
+            messages = [*self._restored(), *self._events(), *self._commands(), *self._expired_calls()]
+            messages = messages or list(self._keys())
             if messages:
                 await self._game.send(*messages)
             elif self._is_current and not self._is_ready:
@@ -178,15 +181,35 @@ class StateStreamer:
                 "from": command.sender.hex() or None,
                 "body": value_of(command.body),
             }
-            if (number := self._game.id_of(command.tag)) is not None:
-                message["id"] = number
-            yield message
+            yield from self._game.pending.complete(message, command.tag, command.body)
             if self._is_ready and self._sent_count % COMPARE_EVERY == 0:
                 yield {"type": "digest", "index": command.index}
         is_long = len(log.records) >= SNAPSHOT_AFTER or log.size >= SNAPSHOT_AFTER_SIZE
         if is_long and self._pending_snapshot is None and self._sent_count > log.first:
             self._pending_snapshot, self._parts = (self._sent_count, self._index), []
             yield {"type": "snapshot", "index": self._index}
+
+    def _expired_calls(self) -> Iterator[Object]:
+        """Yield the errors for overdue calls, but only after all commands, which might complete those calls."""
+        if self._has_overdue_calls and self._sent_count == self._log.end:
+            self._has_overdue_calls = False
+            yield from self._game.pending.expire(trio.current_time())
+
+    async def _detect_missing_commands(self) -> None:
+        """Expire the calls whose command was lost in a host migration, or was replaced by a snapshot.
+
+        After a read barrier, this member has every command that was committed before it. A call that is still
+        pending once the game has received those commands has nothing left to wait for.
+        """
+        member = self._session.member
+        with suppress(failover.Closed):
+            while True:
+                await trio.sleep(POLL_INTERVAL_S)
+                decided = [call for call in self._game.pending if call.is_decided(member.epoch)]
+                if decided:
+                    await member.read_barrier()
+                for call in decided:
+                    call.deadline = trio.current_time()
 
     def _keys(self) -> Iterator[Object]:
         """Yield one `keys` message with the next batch of changed keys, if there are any."""
@@ -234,6 +257,9 @@ class StateStreamer:
         while True:
             if self._restores == self._log.restores:
                 await self._game.send(*self._changed_members(), *self._changed_relay())
+            if any(call.deadline <= trio.current_time() for call in self._game.pending):
+                self._has_overdue_calls = True
+                self.wake()
             await trio.sleep(POLL_INTERVAL_S)
 
     def _changed_members(self) -> Iterator[Object]:

@@ -169,6 +169,12 @@ def test_the_sidecar_exits_on_sigterm_while_searching_for_a_game_to_join(start):
     assert running.process.wait(DEADLINE_S) == 0
 
 
+def test_close_is_answered_before_the_sidecar_exits(start):
+    running = start("--create")
+    assert running.play().ask("close")["value"] is None
+    assert running.process.wait(DEADLINE_S) == 0
+
+
 def test_an_oversized_line_closes_only_its_own_connection(start):
     running = start("--create")
     game = running.play()
