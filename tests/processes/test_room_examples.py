@@ -351,11 +351,9 @@ def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(termi
 
 
 @pytest.fixture
-def start_old(tmp_path, monkeypatch):
-    """Return a function that starts a program with the library of release 0.2.0."""
-    archive = subprocess.run(
-        ["git", "archive", "b3402e4a", "failover"], cwd=ROOT, capture_output=True, check=False
-    )
+def start_old(tmp_path, monkeypatch, release):
+    """Return a function that starts a program with the library of the commit `release`."""
+    archive = subprocess.run(["git", "archive", release, "failover"], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         pytest.skip("needs a clone with the project's history")
     subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
@@ -368,7 +366,15 @@ def start_old(tmp_path, monkeypatch):
     return start
 
 
-def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old):
+@pytest.mark.parametrize(
+    ("release", "late_join"),
+    [
+        ("b3402e4a", "Refused: .*older failover library than this room. You must update."),
+        ("454c94c2", "Room code"),
+    ],
+    ids=["0.2.0", "0.3.0"],
+)
+def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old, late_join):
     game = terminals(TALLY)
     start_old(game, "Ada")
     code = game.expect(0, r"Room code: (\S+)")[1]
@@ -392,6 +398,6 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
         game.expect(number, "Room code")
     take_turns(game, (1, 2, 4, 5), "roll", 81, 40)
     start_old(game, "Eve", code)
-    game.expect(6, "Refused: .*older failover library than this room. You must update.")
+    game.expect(6, late_join)
     take_turns(game, (1, 2, 4, 5), "scramble", 1, 40)
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])

@@ -148,13 +148,28 @@ def test_closing_the_lid_of_one_of_two_leaves_the_other_playing(tmp_path, requir
 
 
 @pytest.fixture
-def released(tmp_path_factory) -> Path:
-    """A folder with the library of release 0.2.0."""
-    if subprocess.run(["git", "cat-file", "-e", "b3402e4a"], cwd=ROOT, check=False).returncode:
+def released(tmp_path_factory, release) -> Path:
+    """A folder with the library of the commit `release`."""
+    if subprocess.run(["git", "cat-file", "-e", release], cwd=ROOT, check=False).returncode:
         pytest.skip("needs a clone with the project's history")
-    return extract("b3402e4a", tmp_path_factory.mktemp("released"))
+    return extract(release, tmp_path_factory.mktemp("released"))
 
 
+@pytest.mark.parametrize("release", ["454c94c2"])
+@pytest.mark.parametrize("victim", ["Ada", *long("Ben")], ids=["released", "current"])
+def test_a_room_of_two_survives_a_kill_if_one_has_a_released_library_that_can(tmp_path, released, victim):
+    def launch(program, options):
+        return Child(program, options, root=released if options["name"] == "Ada" else ROOT)
+
+    with Party(tmp_path, launch=launch, bind="127.0.0.1") as party:
+        party.start_match("Ada", "Ben")
+        party.wait_until_crash_is_survived()
+        party.kill_during_play(victim)
+        party.check_history()
+        assert party.alarms() == []
+
+
+@pytest.mark.parametrize("release", ["b3402e4a"])
 @pytest.mark.parametrize("victim", ["Ada", *long("Ben")], ids=["released", "current"])
 def test_a_kill_pauses_a_room_of_two_if_one_has_the_released_library(tmp_path, released, victim):
     """Ada has the released library. She creates the room, because a current room would not admit her."""
