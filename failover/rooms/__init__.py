@@ -17,6 +17,7 @@
 docs/rooms/tutorial.md is a tutorial. The package is built on the library's public API, in this order:
 
     game.py         Game, move, timer and the other names that the rules use
+    failures.py     distinguishes a failure of the rules from Ctrl+C and cancellation
     shapes.py       parses type annotations
     bulk.py         fast paths for conversion.py
     sharing.py      finds objects that appear twice in a value

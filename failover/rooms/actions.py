@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
 from failover import UsageError
+from failover.rooms.failures import describe, is_interruption
 from failover.rooms.game import Action, ActionsFailed, Player, has_actions
 from failover.rooms.schema import Method, Schema
 from failover.rooms.state import RoomState
@@ -52,8 +53,10 @@ def match_offers(schema: Schema, room: RoomState, player: Player) -> list[Offer]
         return _all_offers(schema, lambda move: not move.is_lobby_move)
     try:
         returned = list(schema.game.actions(schema.load(room), player) or ())
-    except Exception as error:
-        raise ActionsFailed(f"{schema.qualified('actions')} raised {type(error).__name__}: {error}") from error
+    except BaseException as error:
+        if is_interruption(error):
+            raise
+        raise ActionsFailed(f"{schema.qualified('actions')} raised {describe(error)}") from error
     return [_checked(schema, each) for each in returned]
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import logging
+import sys
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from functools import partial
@@ -14,6 +15,7 @@ import trio
 from failover import Host, NotHost, OutcomeUnknown
 from failover.rooms.actions import match_offers, random_call
 from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.failures import is_interruption, leaves, message_of
 from failover.rooms.game import InvalidMove, Player, RoomRandom
 from failover.rooms.machine import RoomView
 from failover.rooms.proposer import Proposer
@@ -25,6 +27,8 @@ log = logging.getLogger("failover")
 RESTART_DELAY_S = 1.0
 BLOCKING_S = 0.5
 """`run_on_host` is reported if it runs for this long without an `await`."""
+STACK_RESERVE = 100
+"""How many stack frames must be left for the library when `run_on_host` calls it."""
 
 InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
 """Calls a function without blocking the room, and returns its result."""
@@ -51,16 +55,33 @@ async def _run_hook(schema: Schema, host: _MatchHost, on_bug: OnBug) -> None:
     while True:
         try:
             await _reporting_blocks(name, schema.game.run_on_host(host))
-        except* (NotHost, OutcomeUnknown):
-            pass  # this member has lost the host role, and the task is about to be canceled
-        except* InvalidMove as errors:
-            # A player or a timer can act just before a bot does, so a rejection is not necessarily a bug.
-            log.info("a move from run_on_host was rejected: %s", errors.exceptions[0])
-        except* Exception as errors:
-            on_bug(name, errors.exceptions[0])
+        except BaseException as error:
+            if is_interruption(error):
+                raise
+            _report(name, error, on_bug)
         else:
             return
         await trio.sleep(RESTART_DELAY_S)
+
+
+def _report(name: str, raised: BaseException, on_bug: OnBug) -> None:
+    for error in leaves(raised):
+        if isinstance(error, NotHost | OutcomeUnknown | trio.Cancelled):
+            pass  # this member has lost the host role or the match is over, and the task is about to be canceled
+        elif isinstance(error, InvalidMove):
+            # A player or a timer can act just before a bot does, so a rejection is not necessarily a bug.
+            log.info("a move from run_on_host was rejected: %s", message_of(error))
+        else:
+            on_bug(name, error)
+
+
+def _check_stack() -> None:
+    """Stop runaway recursion now. Halfway through a proposal or a call to trio, it would damage their state."""
+    try:
+        sys._getframe(sys.getrecursionlimit() - STACK_RESERVE)
+    except ValueError:  # the stack is not that deep
+        return
+    raise RecursionError("maximum recursion depth exceeded in run_on_host; use a loop")
 
 
 @types.coroutine
@@ -103,13 +124,16 @@ class _MatchHost:
         return self._host.state.room.players
 
     async def sleep(self, seconds: float) -> None:
+        _check_stack()
         await trio.sleep(seconds)
 
     async def run_in_thread(self, function: Callable[..., _T], /, *args: object, **kwargs: object) -> _T:
+        _check_stack()
         result: _T = await self._call(partial(function, *args, **kwargs))
         return result
 
     async def send(self, seat: int, method: Callable[..., Any], /, *args: object, **kwargs: object) -> Any:
+        _check_stack()
         if type(seat) is not int:
             raise Mismatch(f"must be a seat number, got {type(seat).__name__}", "the first argument of host.send")
         move = self._schema.find("move", method)

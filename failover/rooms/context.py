@@ -58,7 +58,8 @@ class CallContext:
         name, arguments, others = self._identify(method, args, kwargs)
         if len(others) >= TIMERS_MAX:
             raise UsageError(f"at most {TIMERS_MAX} timers can run at once")
-        timers = sorted((*others, Timer(name, arguments, self.time + seconds)), key=lambda each: each.deadline)
+        deadline = float(self.time + seconds)  # a subclass of float, such as NumPy's, cannot be stored
+        timers = sorted((*others, Timer(name, arguments, deadline)), key=lambda each: each.deadline)
         if self._room.phase == "playing":
             self._room = replace(self._room, timers=tuple(timers))
 
@@ -106,7 +107,7 @@ class CallContext:
             raise UsageError(f"ctx.{name} works only during a match")
 
     def _id_of(self, recipient: object) -> bytes:
-        if isinstance(recipient, Player):
+        if isinstance(recipient, Player) and type(recipient.id) is bytes:
             return recipient.id
         if recipient == NO_SEAT:
             raise UsageError("a spectator has no seat; pass the Player instead, as in to=ctx.player")

@@ -26,6 +26,7 @@ from failover import MalformedBytes
 from failover.machines.coding import REFUSED_TAGS
 from failover.rooms.adapting import Adapter
 from failover.rooms.bulk import bulk_converter, has_slots
+from failover.rooms.failures import describe, is_interruption
 from failover.rooms.shapes import (
     ANY,
     ATOMS,
@@ -51,6 +52,8 @@ _TUPLE_TAG, _SET_TAG = 41_001, 41_002
 _DECODERS = {tag: refuse for tag, refuse in REFUSED_TAGS.items() if tag not in (2, 3)}  # 2 and 3: big integers
 _ATOMS = frozenset(ATOMS)
 _INDEXES = range(sys.maxsize)
+_UNCOUNTED_DEPTH_MAX = 6
+"""With this many containers between dataclasses, a value stays within cbor2's 400 levels and Python's stack."""
 
 
 class Converter:
@@ -71,6 +74,7 @@ class Converter:
         self._loader = _Compiler(self._dumper)
         self._dump, self._load = self._dumper.compile(self.root), self._loader.compile(self.root)
         self._copy = _Compiler(self._dumper, is_trusted=True).compile(self.root)
+        self._checks_dumps = not is_legacy and any(map(_may_not_load, self.root.walk()))
 
     def dump(self, value: Any, on_shared: Callable[[str, str], None] | None = None) -> Plain:
         """Return `value` as plain data. Raises Mismatch if it does not match the annotation.
@@ -82,20 +86,19 @@ class Converter:
             plain = Plain(self._dump(value, 0))
         except Mismatch as error:
             raise error.inside(self._name) from None
+        if self._checks_dumps:
+            self.copy(self._build(decode_untrusted, encode(plain)))
         if on_shared is not None:
             report_shared(self.root, value, self._name, on_shared)
         return plain
 
     def load(self, data: object) -> Any:
         """Build a new value from plain data. Raises Mismatch if the data does not match the annotation."""
-        try:
-            return self._load(data, 0)
-        except Mismatch as error:
-            raise error.inside(self._name) from None
+        return self._build(self._load, data, 0)
 
     def copy(self, data: Plain) -> Any:
         """Build a new value from the result of `dump`. This is faster than `load`, because it skips checks."""
-        return self._copy(data, 0)
+        return self._build(self._copy, data, 0)
 
     def adapt(self, data: object, on_drop: Callable[[str], None] = lambda path: None) -> Any:
         """Build a new value from thawed data of an earlier annotation, from real values, or from a mixture.
@@ -104,10 +107,44 @@ class Converter:
         each class and field. Raises Mismatch for any other difference.
         """
         adapter = Adapter(self._dumper.compile, self._loader.compile)
-        value = self.copy(self.dump(adapter.adapt(self.root, data, self._name, 0)))
+        adapted = self._build(adapter.adapt, self.root, data, self._name, 0)
+        value = self.copy(self.dump(adapted))
         for path in adapter.dropped.values():
             on_drop(path)
         return value
+
+    def _build(self, function: Callable[..., Any], *args: object) -> Any:
+        """Call a function that can run the game's code, such as a `__hash__`. Raise any failure as Mismatch."""
+        try:
+            return function(*args)
+        except Mismatch as error:
+            if error.path.startswith(self._name):
+                raise
+            raise error.inside(self._name) from None
+        except BaseException as error:
+            if is_interruption(error):
+                raise
+            raise Mismatch(f"cannot be restored: {describe(error)}", self._name) from error
+
+
+def _may_not_load(shape: Shape) -> bool:
+    """Return whether a value can match this shape and yet fail to load, which would fail every later move.
+
+    Only these rare types pay for a trial.
+    """
+    if shape.kind in ("set", "dict"):  # a tuple is accepted for a list, but is loaded as an unhashable list
+        if any(each.cls in (list, set) for each in shape.items[0].walk()):
+            return True
+    elif shape.kind == "tuple" and shape.names and tuple not in shape.cls.__bases__:
+        return True  # a subclass of a named tuple can have another constructor
+    return _uncounted_depth(shape) > _UNCOUNTED_DEPTH_MAX
+
+
+def _uncounted_depth(shape: Shape) -> int:
+    """Return how many levels a shape can add to a value without counting toward `DEPTH_MAX`."""
+    if shape.kind in ("dataclass", "typeddict") or not shape.items:
+        return 0
+    return 1 + max(map(_uncounted_depth, shape.items))
 
 
 def thaw(data: Plain) -> Any:

@@ -41,7 +41,7 @@ class LocalRoom(Generic[State]):
         self._edited: State | None = None
         """The object that `state` last returned, whose changes are stored before the next call."""
         self._edited_lobby: Any = None
-        self._bugs: list[Exception] = []
+        self._bugs: list[BaseException] = []
         self._referee = Referee(self._schema, lambda _, bug: self._bugs.append(bug))
         self._room = RoomState(version=game.version)
         self._epoch = Epoch(Generation(bytes(16)), Term(seed))

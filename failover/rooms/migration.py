@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from failover import WrongVersion
 from failover.rooms.conversion import Converter, Mismatch, decode_untrusted, thaw
+from failover.rooms.failures import describe, is_interruption
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
@@ -67,8 +68,10 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
             updated = part.store(updated, value)
         except Mismatch as error:
             raise _misfit(schema, room, part, error) from None
-        except Exception as error:
-            problem = f"{schema.qualified(part.migrate)} raised {type(error).__name__}: {error}"
+        except BaseException as error:
+            if is_interruption(error):
+                raise
+            problem = f"{schema.qualified(part.migrate)} raised {describe(error)}"
             log.exception("%s raised an exception", schema.qualified(part.migrate))
             raise _misfit(schema, room, part, problem) from error
     for path in dropped:

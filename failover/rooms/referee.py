@@ -31,6 +31,7 @@ from typing import Any
 from failover import FailoverError, MalformedBytes
 from failover.rooms.context import EMITS_MAX, CallContext
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
+from failover.rooms.failures import is_interruption, message_of
 from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
 from failover.rooms.schema import PAYLOAD_MAX, Method, Schema
 from failover.rooms.state import RoomState
@@ -45,11 +46,11 @@ BATCH_MAX = 64
 MOVE_PREFIX = encode(["move", 0, 0, 0])[:-3]
 _MEMBERS = Converter(list[tuple[bytes, str, bool]], "members")
 
-OnBug = Callable[[str, Exception], None]
+OnBug = Callable[[str, BaseException], None]
 """Receives the name of a method of the game, and the unexpected exception that it raised."""
 
 
-def log_bug(name: str, error: Exception) -> None:
+def log_bug(name: str, error: BaseException) -> None:
     """Log an exception from the game's code, with its traceback."""
     log.error("%s raised an exception; the room stays open", name, exc_info=error)
 
@@ -354,15 +355,17 @@ class Referee:
                 value = getattr(self._game, name)(state, ctx, **arguments)
             result = move.dump_result(value) if move else None
             self._room = ctx.finish() if is_lobby_move else schema.store(ctx.finish(), state)
-        except (InvalidMove, MemoryError):  # a MemoryError is this computer's fault, and not the move's
+        except InvalidMove:
             raise
-        except Exception as error:
+        except BaseException as error:
+            if is_interruption(error):
+                raise
             self._on_bug(schema.qualified(name), error)
             kind = "" if isinstance(error, FailoverError) else f"{type(error).__name__}: "
-            detail = re.sub(r" at 0x[0-9a-fA-F]+", "", str(error))  # an address means nothing to a player
+            detail = re.sub(r" at 0x[0-9a-fA-F]+", "", message_of(error))  # an address means nothing to a player
             raise InvalidMove(f"Bug in {schema.qualified(name)}: {kind}{detail}") from error
         return result
 
 
 def _reason(error: Exception) -> str:
-    return str(error)[:REASON_MAX].encode(errors="replace").decode()
+    return message_of(error)[:REASON_MAX].encode(errors="replace").decode()

@@ -184,7 +184,8 @@ class Schema:
     def prepare(self, room: RoomState) -> None:
         """Make the copy for the next `load` of this state now, while the host is waiting for the disk anyway."""
         # The value keeps the bytes alive, so their id stays unique. Hashing them instead would take too long.
-        self._spares = {(id(room.game), room.shape): (room.game, self.load(room))}
+        with suppress(Mismatch):  # the call that needs the state reports this
+            self._spares = {(id(room.game), room.shape): (room.game, self.load(room))}
 
     def store(self, room: RoomState, state: object) -> RoomState:
         """Return the room with a new state of the game. Raises Mismatch if that cannot be stored."""

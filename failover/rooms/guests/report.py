@@ -11,6 +11,7 @@ from failover import MalformedBytes
 from failover.rooms.actions import Input, Offer, lobby_offers, match_offers
 from failover.rooms.context import RESULT
 from failover.rooms.conversion import Mismatch, encode
+from failover.rooms.failures import is_interruption
 from failover.rooms.frame import Frame
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
@@ -86,7 +87,9 @@ class Reporter:
         """Return the result of `source`. If it fails, log that once, and let the rest of the report go out."""
         try:
             return source()
-        except Exception as error:
+        except BaseException as error:
+            if is_interruption(error):
+                raise
             if problems is not None:
                 problems.append(f"Bug in {name}: {type(error).__name__}")
             if name not in self._failed:

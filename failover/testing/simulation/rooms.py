@@ -14,6 +14,7 @@ import trio
 
 from failover.member import Member
 from failover.rooms.actions import match_offers, random_call
+from failover.rooms.failures import describe
 from failover.rooms.game import ActionsFailed, Game, has_actions, has_guests
 from failover.rooms.host import serve
 from failover.rooms.link import Link
@@ -53,7 +54,7 @@ class SimulatedRoom:
         self._schema, self._play, self._lobby = schema_of(game), play, lobby
         if play is None and has_actions(game):
             self._play = self._play_at_random
-        self._bugs: list[tuple[str, Exception]] = []
+        self._bugs: list[tuple[str, BaseException]] = []
         self._has_acted = False
         self.trace: Callable[[str], None] = lambda line: None
         """Adds a line to the trace of the current run."""
@@ -65,9 +66,9 @@ class SimulatedRoom:
     def program(self, settings: Settings) -> Program:
         """Return the program for the simulated computers."""
 
-        def on_bug(name: str, error: Exception) -> None:
+        def on_bug(name: str, error: BaseException) -> None:
             self._bugs.append((name, error))
-            self.trace(f"{name} raises {type(error).__name__}: {error}")
+            self.trace(f"{name} raises {describe(error)}")
 
         async def call(function: Callable[[], object]) -> object:  # threads do not work in virtual time
             await trio.lowlevel.checkpoint()
@@ -115,7 +116,7 @@ class SimulatedRoom:
     def _raise_bug(self) -> None:
         if self._bugs:
             name, error = self._bugs[0]
-            raise Violation(f"{name} raised {type(error).__name__}: {error}") from error
+            raise Violation(f"{name} raised {describe(error)}") from error
 
     async def _run_player(self, member: Member[Any], rng: random.Random) -> None:
         link = Link(self._schema, trio.current_time)

@@ -21,7 +21,7 @@ ORDERS = {
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
-    "failover.rooms": "game shapes bulk sharing adapting conversion"
+    "failover.rooms": "game failures shapes bulk sharing adapting conversion"
     " codes encoder delta state schema actions context referee guest_referee legacy migration event_log"
     " machine guest_presence proposer bots"
     " host events frame live reply link room saved saved_check"
