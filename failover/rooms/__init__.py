@@ -19,15 +19,20 @@ docs/rooms/tutorial.md is a tutorial. The package is built on the library's publ
     game.py         Game, move, timer and the other names that the rules use
     failures.py     distinguishes a failure of the rules from Ctrl+C and cancellation
     shapes.py       parses type annotations
+    layouts.py      describes a type by names alone
+    labels.py       labels saved data with its layouts
     bulk.py         fast paths for conversion.py
     sharing.py      finds objects that appear twice in a value
     adapting.py     reads data that was stored under an earlier annotation
     conversion.py   checks values against their annotations, and converts them to plain data
+    layout_search.py  recovers the layout of a room that holds only its digest
     codes.py        compares typed codes, tickets and names
     encoder.py      encodes a large state without repeating the unchanged parts
     delta.py        the difference between two encoded states
     state.py        the replicated state of a room, and the seating rules
+    saved_types.py  a room's record of its layouts
     schema.py       converts a game's state, moves and timers
+    saved_calls.py  fits timers and guests' replies to edited types
     actions.py      the moves that a player can make now
     context.py      the `ctx` argument
     referee.py      runs a command by calling the game's code

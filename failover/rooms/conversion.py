@@ -27,6 +27,8 @@ from failover.machines.coding import REFUSED_TAGS
 from failover.rooms.adapting import Adapter
 from failover.rooms.bulk import bulk_converter, has_slots
 from failover.rooms.failures import describe, is_interruption
+from failover.rooms.labels import labeled
+from failover.rooms.layouts import Layout, layout_of
 from failover.rooms.shapes import (
     ANY,
     ATOMS,
@@ -63,12 +65,13 @@ class Converter:
     """
 
     def __init__(self, annotation: Any, name: str, is_legacy: bool = False) -> None:
-        self._name = name
+        self.name = name
         try:
             self.root = parse(annotation, is_legacy=is_legacy)
         except Mismatch as error:
             raise error.inside(name) from None
-        self.shape = self.root.digest()
+        self.layout = layout_of(self.root)
+        self.shape = self.layout.digest
         """A hash of the annotation's structure. Converters with equal shapes can `copy` each other's dumps."""
         self._dumper = _Compiler()
         self._loader = _Compiler(self._dumper)
@@ -85,11 +88,11 @@ class Converter:
         try:
             plain = Plain(self._dump(value, 0))
         except Mismatch as error:
-            raise error.inside(self._name) from None
+            raise error.inside(self.name) from None
         if self._checks_dumps:
             self.copy(self._build(decode_untrusted, encode(plain)))
         if on_shared is not None:
-            report_shared(self.root, value, self._name, on_shared)
+            report_shared(self.root, value, self.name, on_shared)
         return plain
 
     def load(self, data: object) -> Any:
@@ -100,31 +103,59 @@ class Converter:
         """Build a new value from the result of `dump`. This is faster than `load`, because it skips checks."""
         return self._build(self._copy, data, 0)
 
-    def adapt(self, data: object, on_drop: Callable[[str], None] = lambda path: None) -> Any:
+    def restore(
+        self,
+        data: Plain,
+        layout: Layout | None,
+        on_drop: Callable[[str], None] = lambda path: None,
+        *,
+        trusts_positions: bool = False,
+    ) -> Any:
+        """Build a new value from data that was stored under `layout`, which is None if unknown. See `adapt`."""
+        if not self._has_positions(layout) or (layout is None and trusts_positions):
+            with suppress(Mismatch):
+                return self.load(data)
+        return self.adapt(self.thaw(data, layout), on_drop, trusts_positions=trusts_positions)
+
+    def thaw(self, data: Plain, layout: Layout | None) -> Any:
+        """Return data that was stored under `layout` in the form for `Game.migrate` and `adapt`."""
+        if layout is None or not self._has_positions(layout):
+            return thaw(data)
+        return self._build(labeled, layout, thaw(data))
+
+    def adapt(
+        self, data: object, on_drop: Callable[[str], None] = lambda path: None, *, trusts_positions: bool = True
+    ) -> Any:
         """Build a new value from thawed data of an earlier annotation, from real values, or from a mixture.
 
         A missing field gets its default. An unknown field is dropped, and `on_drop` receives its path, once for
         each class and field. Raises Mismatch for any other difference.
+
+        A union or named tuple that has a label is read by name. Any other is read by the new positions if
+        `trusts_positions` is true, and must otherwise have only one reading.
         """
-        adapter = Adapter(self._dumper.compile, self._loader.compile)
-        adapted = self._build(adapter.adapt, self.root, data, self._name, 0)
+        adapter = Adapter(self._dumper.compile, self._loader.compile, trusts_positions)
+        adapted = self._build(adapter.adapt, self.root, data, self.name, 0)
         value = self.copy(self.dump(adapted))
         for path in adapter.dropped.values():
             on_drop(path)
         return value
+
+    def _has_positions(self, saved: Layout | None) -> bool:
+        return self.layout.has_positions or (saved is not None and saved.has_positions)
 
     def _build(self, function: Callable[..., Any], *args: object) -> Any:
         """Call a function that can run the game's code, such as a `__hash__`. Raise any failure as Mismatch."""
         try:
             return function(*args)
         except Mismatch as error:
-            if error.path.startswith(self._name):
+            if error.path.startswith(self.name):
                 raise
-            raise error.inside(self._name) from None
+            raise error.inside(self.name) from None
         except BaseException as error:
             if is_interruption(error):
                 raise
-            raise Mismatch(f"cannot be restored: {describe(error)}", self._name) from error
+            raise Mismatch(f"cannot be restored: {describe(error)}", self.name) from error
 
 
 def _may_not_load(shape: Shape) -> bool:

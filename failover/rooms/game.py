@@ -390,7 +390,11 @@ class Game(Generic[State]):
         `state` is plain data: a dataclass is a dict, an enum member is its name, and a union other than `X | None`
         is `[index, value]`. Edit and return that data, or return a new state object. The host calls this once.
 
-        You need no migration to add a field with a default, to remove a field, or to change a move.
+        A named tuple is a list. Saved indexes and lists have the positions of the old types, and keep their
+        meaning if you leave them alone. Those that you write yourself must have the positions of the new types.
+
+        You need no migration to add a field with a default, to remove a field, to add or reorder the alternatives
+        of a union, or to change a move.
         """
         return state
 

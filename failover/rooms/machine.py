@@ -36,7 +36,7 @@ from typing import Any
 import trio
 
 from failover import Context, MalformedBytes, WrongVersion
-from failover.rooms import legacy
+from failover.rooms import legacy, saved_types
 from failover.rooms.codes import is_same_name
 from failover.rooms.conversion import Mismatch, decode_untrusted, encode
 from failover.rooms.delta import diff, patch_untrusted
@@ -70,18 +70,24 @@ _OPTIONAL = {
     "gateways": {},
     "public_id": "",
     "guest_code": "",
+    "types": "",
 }
 
 
 def encode_room(room: RoomState) -> bytes:
     """Encode everything about a room except its clock, which every log entry carries anyway."""
-    plain: Any = ROOM.dump(replace(room, time=0.0))
+    # Members with failover 0.3.0 reject a new field, but they keep a banned name, even while they are the host.
+    banned = (*room.banned, room.types) if room.types else room.banned
+    plain: Any = ROOM.dump(replace(room, time=0.0, banned=banned, types=""))
     return encode({name: value for name, value in plain.items() if value or name not in _OPTIONAL})
 
 
 def _decode_room_untrusted(encoded: bytes) -> RoomState:
     plain = decode_untrusted(encoded)
     room: RoomState = ROOM.load(_OPTIONAL | plain if type(plain) is dict else plain)
+    for entry in room.banned:
+        if entry.startswith(saved_types.PREFIX):
+            return replace(room, types=entry, banned=tuple(name for name in room.banned if name != entry))
     return room
 
 

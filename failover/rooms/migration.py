@@ -8,8 +8,10 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from failover import WrongVersion
-from failover.rooms.conversion import Converter, Mismatch, decode_untrusted, thaw
+from failover.rooms.conversion import Converter, Mismatch, decode_untrusted
 from failover.rooms.failures import describe, is_interruption
+from failover.rooms.saved_calls import SavedCalls
+from failover.rooms.saved_types import saved_layout
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
@@ -51,16 +53,19 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
         WrongVersion: The state does not fit, or is from a newer version.
     """
     game, parts = schema.game, list(_parts(schema, room))
-    is_current = (room.version, room.shape) == (game.version, schema.state.shape)
+    calls = _calls(schema, room)
+    is_current = (room.version, room.shape, room.types) == (game.version, schema.state.shape, calls.new_types())
     if is_current and all(part.shape == part.converter.shape for part in parts):
         return room
     check_readable(schema, room, allows_older=True)
-    updated = replace(room, version=game.version, shape=schema.state.shape, revision=room.revision + 1)
+    updated = calls.converted()
+    updated = replace(updated, version=game.version, shape=schema.state.shape, revision=room.revision + 1)
     dropped: list[str] = []
     for part in parts:
         try:
             if _needs_migrate(schema, room, part):
-                data = thaw(decode_untrusted(part.data))
+                layout = saved_layout(room, part.converter, part.shape, part.data)
+                data = part.converter.thaw(decode_untrusted(part.data), layout)
                 returned = getattr(game, part.migrate)(data, room.version)
                 value = part.converter.adapt(data if returned is None else returned, dropped.append)
             else:
@@ -97,6 +102,18 @@ def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = Fals
                 part.load(room)
             except Mismatch as error:
                 raise _misfit(schema, room, part, error) from None
+    try:
+        _calls(schema, room).check()
+    except Mismatch as error:
+        raise WrongVersion(
+            f"A running timer does not fit version {version} of the game: {error}. Keep the earlier type of that "
+            "parameter, or open the room once with the rules that it was played with. The saved game is unchanged."
+        ) from None
+
+
+def _calls(schema: Schema, room: RoomState) -> SavedCalls:
+    is_migrating = any(_needs_migrate(schema, room, part) for part in _parts(schema, room))
+    return SavedCalls(schema, room, trusts_positions=is_migrating)
 
 
 def _needs_migrate(schema: Schema, room: RoomState, part: _Part) -> bool:

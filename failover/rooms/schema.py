@@ -17,6 +17,7 @@ from failover import UsageError
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
 from failover.rooms.encoder import CachingEncoder
 from failover.rooms.game import DURING_MATCH, ROLE, Game
+from failover.rooms.saved_types import saved_layout
 from failover.rooms.state import RoomState, Timer
 
 log = logging.getLogger("failover")
@@ -98,21 +99,21 @@ class Message:
 
     def __init__(self, kind: type[Game[Any]], attribute: str, name: str, size_max: int) -> None:
         declared = _declared_type(kind, attribute)
-        self._converter = Converter(declared, name)
+        self.converter = Converter(declared, name)
         self._name, self._size_max = name, size_max
         self._hint = f"; set {kind.__name__}.{attribute}" if declared is Any else ""
 
     def encode(self, value: object) -> bytes:
         """Check and encode a value. Raises Mismatch, which names the field."""
         try:
-            plain = self._converter.dump(value)
+            plain = self.converter.dump(value)
         except Mismatch as error:
             raise Mismatch(error.problem + self._hint * ("annotation" in error.problem), error.path) from None
         return _encode_within(plain, self._name, self._size_max)
 
     def decode_untrusted(self, data: bytes) -> Any:
         """Decode a value, whose sender may have edited the rules. Raises Mismatch or MalformedBytes."""
-        return self._converter.load(decode_untrusted(data))
+        return self.converter.load(decode_untrusted(data))
 
 
 class Schema:
@@ -165,7 +166,11 @@ class Schema:
             return spare[1]
         if (last := self._last)[0] != room.game:
             last = self._last = room.game, decode_untrusted(room.game)
-        return _restore(self.state, last[1], room.shape, on_drop)
+        if room.shape == self.state.shape:
+            return self.state.copy(last[1])
+        layout = saved_layout(room, self.state, room.shape, room.game)
+        # A snapshot of protocol 1 has no digest, and such a room requires unchanged rules.
+        return self.state.restore(last[1], layout, on_drop, trusts_positions=room.is_legacy)
 
     def load_lobby(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
         """Return a copy of the lobby, like `load`. Raises UsageError if the game has none."""
@@ -173,7 +178,10 @@ class Schema:
             raise UsageError(f"to use ctx.lobby, {_LOBBY_NEEDED}")
         if not room.lobby:
             return _new_lobby(type(self.game))
-        return _restore(self.lobby, decode_untrusted(room.lobby), room.lobby_shape, on_drop)
+        plain = decode_untrusted(room.lobby)
+        if room.lobby_shape == self.lobby.shape:
+            return self.lobby.copy(plain)
+        return self.lobby.restore(plain, saved_layout(room, self.lobby, room.lobby_shape, room.lobby), on_drop)
 
     def store_lobby(self, room: RoomState, lobby: object) -> RoomState:
         """Return the room with a new lobby. Raises Mismatch if that cannot be stored."""
@@ -278,15 +286,6 @@ def _new_lobby(kind: type[Game[Any]]) -> Any:
         return kind.lobby_type()
     except TypeError as error:
         raise UsageError(f"cannot create the lobby of {kind.__name__} ({error}); {_LOBBY_NEEDED}") from None
-
-
-def _restore(converter: Converter, plain: Plain, shape: str, on_drop: Callable[[str], None]) -> Any:
-    """Build a value from stored data, which was written under the annotations with this shape."""
-    if shape == converter.shape:
-        return converter.copy(plain)
-    with suppress(Mismatch):
-        return converter.load(plain)
-    return converter.adapt(thaw(plain), on_drop)
 
 
 def _encode_within(plain: Any, name: str, limit: int) -> bytes:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import dataclasses
 import enum
-import hashlib
 import inspect
 import types
 import typing
@@ -44,7 +43,11 @@ class Mismatch(UsageError):
 
     def inside(self, parent: str) -> Mismatch:
         """Return the same error, with `parent` prepended to the path of the field."""
-        return Mismatch(self.problem, parent + self.path)
+        return type(self)(self.problem, parent + self.path)
+
+
+class Ambiguous(Mismatch):
+    """A saved value has more than one possible meaning under the new types."""
 
 
 @dataclass(eq=False, repr=False)
@@ -91,15 +94,6 @@ class Shape:
             or any(isinstance(choice, enum.Enum) for choice in each.details)
             for each in self.walk()
         )
-
-    def digest(self) -> str:
-        """Return a short hash of the whole structure. Module names are left out, because `__main__` varies."""
-        shapes, rows = self.walk(), []
-        for shape in shapes:
-            details = () if shape.kind == "union" else sorted(map(_describe, shape.details))
-            name = getattr(shape.cls, "__name__", None)
-            rows.append((shape.kind, name, shape.names, details, [shapes.index(each) for each in shape.items]))
-        return hashlib.blake2b(ascii(rows).encode(), digest_size=8).hexdigest()
 
 
 ANY = Shape("any")
@@ -237,12 +231,6 @@ def _qualifier(annotation: Any) -> str | None:
     origin = typing.get_origin(annotation) or annotation
     name = getattr(origin, "__name__", None)
     return name if name in _QUALIFIERS and origin.__module__.startswith("typing") else None
-
-
-def _describe(detail: Any) -> str:
-    if isinstance(detail, enum.Enum):
-        return f"{type(detail).__name__}.{detail.name}={detail.value if isinstance(detail, enum.Flag) else ''}"
-    return getattr(detail, "__name__", None) or ascii(detail)
 
 
 def _unsupported(annotation: Any) -> Mismatch:

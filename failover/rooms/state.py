@@ -109,6 +109,8 @@ class RoomState:
     """Identifies the room to browsers. It is not a secret."""
     guest_code: str = ""
     """The secret in `Room.url`. A kick clears it, and the first member to notice supplies a new one."""
+    types: str = ""
+    """The names that go with the positions in the stored values. See `SavedTypes`."""
 
     @property
     def stage(self) -> int:

@@ -401,3 +401,46 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     game.expect(6, late_join)
     take_turns(game, (1, 2, 4, 5), "scramble", 1, 40)
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
+
+
+CARDS = """
+import runpy, sys
+from failover.rooms import create_room, join_room
+
+rules = runpy.run_path(RULES)
+name, version, *code = sys.argv[1:]
+edits = {"card_type": rules["Heal"] | rules["Attack"], "turns_type": float} if version == "2" else {}
+Cards = rules["cards_game"](**edits, version=int(version))
+with (join_room if code else create_room)(Cards, *code, name=name, bind="127.0.0.1") as room:
+    print("Room code:", room.ticket)
+    for line in sys.stdin:
+        room.poll()
+        print("=", eval(line))
+""".replace("RULES", repr(str(ROOT / "tests" / "unit" / "api" / "programs" / "make_guest_rooms.py")))
+
+
+@pytest.mark.parametrize("release", ["454c94c2"])
+def test_the_names_in_a_room_survive_a_host_with_the_released_library(terminals, start_old):
+    game = terminals(CARDS)
+
+    def ask(number, expression):
+        game.type(number, expression)
+        return game.expect(number, "^= (.*)")[1]
+
+    def close(number):
+        game.running[number].stdin.close()
+        assert game.running[number].wait(DEADLINE_S) == 0
+
+    game.start("Ada", "1")
+    code = game.expect(0, r"Room code: (\S+)")[1]
+    ask(0, "room.start().result()")
+    start_old(game, "Ben", "1", code)
+    hand = "[Attack(points=2), Heal(points=5)]"
+    assert ask(1, "room.view.hand") == hand
+    wait_for(lambda: ask(0, "room.survives_crash") == "True", "Ben to become a voter")
+    close(0)
+    assert ask(1, "room.send(Cards.order).result(), room.is_host") == "(Heal(points=9), True)"
+    close(1)
+    game.start("Ben", "2", code)
+    assert ask(2, "room.send(Cards.wait).result() or room.view.hand") == hand
+    assert ask(2, "room.time_left(Cards.deliver, rules['Heal'](9)) is not None") == "True"

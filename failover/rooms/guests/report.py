@@ -16,6 +16,7 @@ from failover.rooms.frame import Frame
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
 from failover.rooms.machine import RoomView
+from failover.rooms.saved_types import saved_types
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
@@ -44,7 +45,7 @@ class Reporter:
         """Return the guest's events since the one numbered `after`, and whether any are missing."""
         last = view.room.event_count
         after = last if after is None else max(after, view.room.guests[guest.id].events_before)
-        recorded = view.events.between(after, last)
+        recorded = view.events.between(max(after, saved_types(view.room).stale_events), last)
         values, has_missed = [], len(recorded) != last - after
         for event in recorded:
             if event.to is None or guest.id in event.to:

@@ -21,8 +21,9 @@ ORDERS = {
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
-    "failover.rooms": "game failures shapes bulk sharing adapting conversion"
-    " codes encoder delta state schema actions context referee guest_referee legacy migration event_log"
+    "failover.rooms": "game failures shapes layouts labels bulk sharing adapting conversion layout_search"
+    " codes encoder delta state saved_types schema saved_calls"
+    " actions context referee guest_referee legacy migration event_log"
     " machine guest_presence proposer bots"
     " host events frame live reply link room saved saved_check"
     " invitation log_filter guests session tryout opening local __init__",
