@@ -25,8 +25,8 @@ from demo_game.client.host_changes import HostChanges
 from demo_game.client.host_crash import CRASH, crash
 from demo_game.client.replay_saver import ReplaySaver
 from demo_game.client.seat import SeatKeeper, send, table_of
-from demo_game.client.split import OTHER_IS_PAUSED
 from demo_game.play.home_folder import STORAGE, has_game, remove_game
+from demo_game.play.host_change_text import OTHER_IS_PAUSED
 from demo_game.play.host_function import server
 from demo_game.play.network_text import CrashWarning
 from demo_game.play.player import Player

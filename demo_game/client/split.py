@@ -11,9 +11,6 @@ import failover
 from demo_game.play.host_change_text import NOT_SPLIT, list_names
 
 JOINING = "Joining the game that continued without you…"
-OTHER_IS_PAUSED = (
-    "Their game is paused. They can give it up and join you, or continue it so that you can join them."
-)
 
 
 class Split:

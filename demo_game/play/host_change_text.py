@@ -21,6 +21,9 @@ NO_REROLL = "No dice were rerolled."
 """Tells the players that a host migration has changed no roll, past or upcoming."""
 
 NOT_SPLIT = "The game is no longer split."
+OTHER_IS_PAUSED = (
+    "Their game is paused. They can give it up and join you, or continue it so that you can join them."
+)
 
 
 def list_names(names: Sequence[str], conjunction: str = "and") -> str:

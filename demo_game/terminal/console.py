@@ -21,8 +21,7 @@ from demo_game.client.client import Client
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line
 from demo_game.client.host_changes import HostChange
-from demo_game.client.split import OTHER_IS_PAUSED
-from demo_game.play.host_change_text import WHY_WAIT, awaited_players
+from demo_game.play.host_change_text import OTHER_IS_PAUSED, WHY_WAIT, awaited_players
 from demo_game.play.network_text import WITH_OPTION, code_reach
 from demo_game.portability import stdin_is_terminal
 from demo_game.table.commands import Back

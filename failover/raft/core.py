@@ -57,6 +57,8 @@ from failover.raft.status import CoreStatus, CoreView, Role
 from failover.raft.survivor import Survivor
 from failover.raft.timing import Timing
 
+__all__ = ["Core", "LogReader"]  # `LogReader` is the type of `Core.log`
+
 
 class Core:
     """One member's Raft state machine. It never blocks, does no I/O and is not thread-safe."""

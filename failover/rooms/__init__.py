@@ -37,6 +37,7 @@ docs/rooms/tutorial.md is a tutorial. The package is built on the library's publ
     context.py      the `ctx` argument
     referee.py      runs a command by calling the game's code
     guest_referee.py  adds the commands for guests
+    play.py         decides which commands a player must agree to give up
     legacy.py       protocol 1, in which every member runs the commands
     migration.py    fits a saved state to edited rules
     event_log.py    carries the events of `ctx.emit` to each player

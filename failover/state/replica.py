@@ -180,12 +180,12 @@ class Replica:
 
     def _scratch_copy(self) -> Replica:
         machine: Any = self.machine
-        scratch = copy.copy(self)
-        scratch.machine = machine.scratch_copy() if self._judges_outcomes else _Stateless(machine)
+        copied = machine.scratch_copy() if self._judges_outcomes else _Stateless(machine)
+        scratch = Replica(copied, self.versions.level)
+        scratch.cluster_info = self.cluster_info
+        scratch.time_us = self.time_us
         scratch.client_sessions = copy.deepcopy(self.client_sessions)
         scratch.idempotency_table = copy.deepcopy(self.idempotency_table)
-        scratch.on_action = lambda *_: None
-        scratch.on_fork = lambda _: None
         return scratch
 
     def refresh_view(self) -> None:

@@ -9,8 +9,7 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
-from demo_game.client.split import OTHER_IS_PAUSED
-from demo_game.play.host_change_text import NOT_SPLIT
+from demo_game.play.host_change_text import NOT_SPLIT, OTHER_IS_PAUSED
 from demo_game.rules.palette import AMBER, QUIET
 from demo_game.table.commands import Surrender
 from demo_game.table.table import Phase, playing

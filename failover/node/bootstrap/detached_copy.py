@@ -19,10 +19,10 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from failover.ids import GENERATION_SIZE, ClusterId, Generation, LogIndex, SecretKey, Term
 from failover.messages import WIRE, JoinAccepted
 from failover.net.secrets import Secrets
-from failover.node.bootstrap.join_client import NOTE_APPLICATION, NOTE_CLUSTER, NOTE_KIND
+from failover.node.bootstrap.history_notes import term_ends
+from failover.node.bootstrap.join_client import NOTE_APPLICATION, NOTE_CLUSTER, NOTE_KIND, WITNESS
 from failover.node.runtime.surroundings import Entropy
 from failover.raft.effects import Write
-from failover.raft.log import Log
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.state.log_records import (
@@ -35,7 +35,6 @@ from failover.state.log_records import (
     NewSecrets,
     OpenInvite,
     SystemCommand,
-    TermEnd,
     is_app_command,
 )
 from failover.state.replica import Replica
@@ -54,8 +53,8 @@ def copy_detached(source: Storage, target: Storage, generation: Generation, entr
     target.found(replace(identity, cluster=ClusterId(keys.derive(identity.cluster))), stored.hard_state)
     if stored.snapshot is not None:
         target.save_snapshot(stored.snapshot, keys.in_snapshot(source.read_snapshot()), replaces_log=True)
-    log = Log(stored.snapshot, stored.entries)
-    entries = tuple(map(keys.in_entry, log.between(log.snapshot_index, log.last_index)))
+    snapshot_index = stored.snapshot.last_index if stored.snapshot else 0
+    entries = tuple(keys.in_entry(entry) for entry in stored.entries if entry.index > snapshot_index)
     target.write((Write(number=1, entries=entries),))
 
     replica = _replayed(target)
@@ -64,15 +63,15 @@ def copy_detached(source: Storage, target: Storage, generation: Generation, entr
     for key in (NOTE_KIND, NOTE_APPLICATION):
         target.set_note(key, source.get_note(key) or b"")
     info = replica.cluster_info
-    assert info is not None and log.membership is not None
+    assert info is not None
     # A witness, or a member that never received its own admission, can only wait for the others' copies.
-    if identity.member in info.members and identity.member not in log.membership.witnesses:
-        terms = tuple(TermEnd(term, index) for index, term in log.last_terms(TERMS_MAX))
-        parent = Ancestor(info.generation, log.last_index, terms)
+    if identity.member in info.members and source.get_note(NOTE_KIND) != WITNESS:
+        terms = tuple(term_ends(stored)[:TERMS_MAX])
+        parent = Ancestor(info.generation, replica.applied_index, terms)
         record = NewGeneration(Generation(entropy(GENERATION_SIZE)), identity.member, parent)
         term = Term(stored.hard_state.term + 1)
         alone = Membership(frozenset({identity.member}))
-        fork = Entry(LogIndex(log.last_index + 1), term, RECORDS.encode(record), alone)
+        fork = Entry(LogIndex(parent.index + 1), term, RECORDS.encode(record), alone)
         target.write((Write(number=2, hard_state=replace(stored.hard_state, term=term), entries=(fork,)),))
         info = info.after_fork(record)
     known = JoinAccepted(info.secrets, info.generation, (), info.version, info.level)

@@ -12,7 +12,8 @@ from typing import cast
 from failover.encoding.codec import Codec
 from failover.ids import LogEnd, LogIndex, Term, immutable
 from failover.raft.effects import SnapshotMeta
-from failover.storage.contract import Storage
+from failover.state.log_records import TermEnd
+from failover.storage.contract import Storage, Stored
 
 NOTE_DEPARTURES = "departures"
 """Where the logs of this member and of the founders of forks ended when they left a generation."""
@@ -47,6 +48,13 @@ def stored_log_ends(storage: Storage, key: str) -> tuple[LogEnd, ...]:
     """Return the items of `NOTE_DEPARTURES` or `NOTE_GIVEN_UP`, oldest first."""
     note = storage.get_note(key)
     return cast(_LogEnds, _CODEC.decode_untrusted(note)).ends if note else ()
+
+
+def term_ends(stored: Stored) -> list[TermEnd]:
+    """Return the last index of each term in a stored history, newest first."""
+    last_indexes = {stored.snapshot.last_term: stored.snapshot.last_index} if stored.snapshot else {}
+    last_indexes |= {entry.term: entry.index for entry in stored.entries}
+    return [TermEnd(term, index) for term, index in sorted(last_indexes.items(), reverse=True)]
 
 
 def store_last_move(storage: Storage, snapshot: SnapshotMeta, index: LogIndex) -> None:

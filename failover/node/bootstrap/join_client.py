@@ -57,6 +57,7 @@ NOTE_KIND = "kind"
 """The key of the metadata record that marks a storage file as belonging to a witness (a tie-breaking voter that
 never hosts). If the record is missing, the storage belongs to an ordinary member.
 """
+MEMBER, WITNESS = b"member", b"witness"
 NOTE_APPLICATION = "application"
 """The key of the metadata record that stores the `application_id` under which the member created or joined its
 cluster. If the record is missing or empty, any application may open the storage.

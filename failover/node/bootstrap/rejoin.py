@@ -36,11 +36,11 @@ from failover.node.bootstrap.history_notes import (
     NOTE_LAST_MOVE,
     encode_log_ends,
     stored_log_ends,
+    term_ends,
 )
 from failover.node.bootstrap.join_client import NOTE_CLUSTER, JoinClient
 from failover.node.runtime.surroundings import Entropy
 from failover.raft.effects import HardState
-from failover.raft.log import Log
 from failover.state import versions
 from failover.state.log_records import MemberInfo
 from failover.storage.contract import Storage
@@ -237,11 +237,10 @@ def _departures(storage: Storage, left: Generation) -> tuple[LogEnd, ...]:
     earlier = stored_log_ends(storage, NOTE_DEPARTURES)
     identity = storage.identity()
     assert identity is not None
-    stored = storage.load()
-    own = Log(stored.snapshot, stored.entries)
-    if own.last_index < int(storage.get_note(NOTE_VOTES_FROM) or 0):
+    ends = term_ends(storage.load())
+    if not ends or ends[0].last_index < int(storage.get_note(NOTE_VOTES_FROM) or 0):
         return earlier  # during an earlier stay, this member may have acknowledged entries that it now lacks
-    return (*earlier, LogEnd(identity.member, left, own.last_term, own.last_index))
+    return (*earlier, LogEnd(identity.member, left, ends[0].term, ends[0].last_index))
 
 
 def save_history(storage: Storage, plan: Rejoin, machine: object, entropy: Entropy) -> Rejoined:

@@ -26,10 +26,12 @@ from failover.net.secrets import Secrets
 from failover.net.sockets import Transport, UdpTransport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap.join_client import (
+    MEMBER,
     NOTE_APPLICATION,
     NOTE_CLUSTER,
     NOTE_KIND,
     NOTE_TICKET,
+    WITNESS,
     JoinClient,
     joiner_secrets,
     known_cluster,
@@ -60,7 +62,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("failover")
 
-MEMBER, WITNESS = b"member", b"witness"
 NOTE_PORT = "port"
 """The key of the metadata record that stores the UDP port that this member last used, in ASCII digits."""
 PORT_RETRIES = 25

@@ -18,8 +18,7 @@ from failover.ids import LogEnd, LogIndex, MemberId, Term, immutable
 from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
 from failover.node.recovery.generations import Generations
 from failover.node.runtime.context import NodeContext
-from failover.raft.core import Core
-from failover.raft.log import LogReader
+from failover.raft.core import Core, LogReader
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.state.log_records import Ancestor, TermEnd

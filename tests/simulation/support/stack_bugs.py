@@ -159,7 +159,7 @@ PAIR = {
 }
 STACK_BUGS = (
     Bug(side_without_a_quorum_gives_up, FORKS),
-    Bug(unapplied_moves_do_not_count, FORKS),
+    Bug(unapplied_moves_do_not_count, FORKS, 21),
     Bug(silence_counts_as_an_exit, STACK, 0, PAIR),
     Bug(clock_is_read_before_the_socket, STACK, 2),
     Bug(read_numbers_restart_at_one, STACK, 15),

@@ -361,6 +361,13 @@ def shots() -> Iterator[Shot]:
     split.host_changes.split.on_event(met(1, "Björn"))
     yield "banner-split", at(Board, split)
     yield "join-after-split", at(Board, split, SplitCard)
+    paused = played(mine)
+    paused.host_changes.quorum = failover.QuorumLost(1, 3, ("Dora",))
+    paused.host_changes.split.on_event(met(1, "Björn"))
+    yield "banner-split-paused", at(Board, paused)
+    running = played(mine)
+    running.host_changes.split.on_event(replace(met(1, "Björn"), has_host=False))
+    yield "join-paused-game", at(Board, running, SplitCard)
     pending = played(mine)
     attack = next(rules.attacks(mine.position))  # type: ignore[arg-type]
     pending.pending = Attack(mine.turn, mine.step, attack.source, attack.target)

@@ -23,7 +23,7 @@ ORDERS = {
     " member_api",
     "failover.rooms": "game failures shapes layouts labels bulk sharing adapting conversion layout_search"
     " codes encoder delta state saved_types schema saved_calls"
-    " actions context referee guest_referee legacy migration event_log"
+    " actions context referee guest_referee play legacy migration event_log"
     " machine guest_presence proposer bots"
     " host events frame live reply link room saved saved_check"
     " invitation log_filter guests session tryout opening local __init__",
