@@ -43,6 +43,10 @@ class Game:
         """The handlers for the messages that the game may currently send, keyed by message type."""
         self.received = trio.Event()
         """An event that is set when the game's next message arrives, and is then replaced with a new one."""
+        self.pong = trio.Event()
+        """Set when a `pong` arrives. Replace it before sending the `ping`."""
+        self.has_given_up = False
+        """Whether the game has sent `rejoin`, and has not been attached to the reopened member yet."""
         self.pending = PendingCalls(nonce)
         self._connection = connection
         self._outbox: deque[tuple[list[bytes], trio.Event]] = deque()
@@ -117,6 +121,8 @@ class Game:
             return
         try:
             call, fields = read_untrusted(self.calls, message)
+            if message["type"] == "pong":
+                self.pong.set()
             if not call.is_async:
                 await self._answer(message, call.function(**fields))
                 return

@@ -46,6 +46,7 @@ class Messages:
         With `wait`, the default timeout does not run while the game is paused. Any other `request_timeout_s` is
         the game's own choice, and always applies.
         """
+        self._streamer.check_not_outdated()
         pending = self._game.pending
         call = PendingCall(id, pending.new_tag())
         encoded = command(call.tag, _encode_body(body, BODY_SIZE_MAX))
@@ -110,6 +111,7 @@ class Messages:
         `write` maps keys to their new values; null deletes a key. `expect` maps keys to the values that they must
         currently have; null means that the key must not exist. If any expectation fails, nothing is written.
         """
+        self._streamer.check_not_outdated()
         return await self._session.dictionary.transact(_values(expect or {}), _values(write))
 
     # --- host only ---
@@ -220,6 +222,7 @@ class Messages:
                 f"invalid generation {generation!r:.70}; use the one from a `generation_met` event"
             ) from None
         self._member.rejoin(parsed)
+        self._game.has_given_up = True
 
     def status(self) -> Any:
         """Return `Member.status()` as JSON."""

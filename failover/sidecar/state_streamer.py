@@ -45,6 +45,7 @@ BATCH_INTERVAL_S = 0.005
 """Seconds between batches of unreliable messages, so that messages from many players share one write."""
 POLL_INTERVAL_S = 0.5
 """Seconds between checks for changes to the member list and to the relay's state, and for overdue calls."""
+PONG_TIMEOUT_S = 1.5
 
 
 class StateStreamer:
@@ -84,6 +85,15 @@ class StateStreamer:
         """
         self._parts: list[bytes] = []
         self._has_overdue_calls = False
+        self._replaces_old_state = game.has_given_up
+        """Whether the game may still be showing the copy that it gave up."""
+        game.has_given_up = False
+        game.pong = trio.Event()
+
+    def check_not_outdated(self) -> None:
+        """Raise Refused if the game sent its current message while it still had the copy that it gave up."""
+        if self._replaces_old_state and not self._game.pong.is_set():
+            raise failover.Refused("this was sent before the state arrived after `rejoin`, so it had no effect")
 
     def wake(self) -> None:
         """Wake the streaming task to check for new data to send."""
@@ -112,6 +122,12 @@ class StateStreamer:
                 await self._stream_state()
 
     async def _stream_state(self) -> None:
+        if self._replaces_old_state:
+            # Messages are handled in order, so the pong separates those about the old state from the later ones.
+            await self._game.send({"type": "ping"}, *self._restored())
+            with trio.move_on_after(PONG_TIMEOUT_S):
+                await self._game.pong.wait()
+            self._replaces_old_state = False
         while True:
             self._wakeup = trio.Event()
             # The snapshot goes first, because a game has no state to draw until it has been restored.

@@ -68,3 +68,13 @@ async def test_commands_that_the_hosts_proposed_split_the_game(world, nursery):
     world.air.cut.clear()
     await trio.sleep(20)
     assert [game.all("generation_met")[-1]["is_split"] for game in games] == [True, True]
+
+
+@pytest.mark.parametrize("answers_ping", [True, False])
+async def test_a_request_that_was_sent_before_the_state_of_the_other_game_is_refused(world, nursery, answers_ping):
+    (side,) = await sidecars(world, nursery, 1)
+    game = await side.play(has_given_up=True)
+    game.is_frozen = True
+    assert (await game.ask("request", body="outdated"))["error"] == "Refused"
+    await (game.say("pong") if answers_ping else game.hear("ready"))
+    assert (await game.ask("request", body="current"))["type"] == "command"

@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import failover
+from failover.sidecar.game import Game
 from failover.sidecar.session import Session
 from failover.sidecar.state_streamer import StateStreamer
 
@@ -16,7 +17,7 @@ async def test_a_member_that_stops_during_the_first_read_does_not_end_the_sideca
     session = SimpleNamespace(
         member=SimpleNamespace(read_barrier=read_barrier), machine=SimpleNamespace(game=None)
     )
-    follower = StateStreamer(session, game=None)
+    follower = StateStreamer(session, game=Game(None, b""))
     await follower._wait_until_current()
     assert not follower._is_current
 

@@ -17,6 +17,7 @@ from failover.sidecar.hosting import Hosting
 from failover.sidecar.machine import SidecarMachine
 from failover.sidecar.messages import Messages
 from failover.sidecar.session import Session, event_message
+from failover.sidecar.sidecar import Lobby
 from failover.sidecar.state_streamer import StateStreamer
 from tests.unit.support.world import World, settled, until, voters
 
@@ -85,14 +86,17 @@ class VirtualSidecar:
         serve = partial(self.hosting.serve, self.machine.game)
         self.player = await world.open(machine=self.machine, serve=serve, **options)
 
-    async def play(self, *, decides: bool = False) -> GameClient:
+    async def play(self, *, decides: bool = False, has_given_up: bool = False) -> GameClient:
         """Connect a new game, bypassing the `hello` handshake, and return it."""
         mine, its = memory_stream_pair()
         client, game = GameClient(mine), Game(TcpConnection(its), next(NONCES).to_bytes(8, "big"))
+        game.has_given_up = has_given_up
         member = self.player.member
         session = Session(member, self.machine, self.nursery, member._settings.request_timeout_s)
         follower = StateStreamer(session, game)
         game.calls = calls_of(Messages(session, game, follower, self.hosting))
+        if has_given_up:
+            game.calls |= calls_of(Lobby(self))
         self.hosting.on_connect(game, decides=decides)
         for task in (client.listen, game.listen, follower.run, partial(self._tell_events, session)):
             self.nursery.start_soon(task)
