@@ -459,7 +459,7 @@ class Client:
                 self.is_rejoining, self._is_giving_up = True, False
                 self.host_changes, self.status = HostChanges(self.me), None
                 self.lasting_ticket = ""  # the other copy of the game may not know it
-            case failover.GenerationMet(is_split=False):
+            case failover.GenerationMet() if not self.host_changes.split.can_rejoin:
                 self._is_giving_up = False  # the other side may have given up first
             case failover.Stopped(error=error):
                 self.failure, self.was_removed = error, error is None

@@ -178,6 +178,7 @@ class Node:
             nursery.start_soon(parts.short_codes.run)
             nursery.start_soon(others.search_for_host)
             nursery.start_soon(parts.meetings.run)
+            nursery.start_soon(parts.generations.finish_rejoin)
             nursery.start_soon(others.names.keep_refreshing, others.names_of_missing, others.retry)
             if parts.lan_search is not None:
                 nursery.start_soon(parts.lan_search.run)

@@ -152,7 +152,7 @@ class Split:
     def __str__(self) -> str:
         if not self.can_rejoin:
             return (
-                f"The game has split: the copy of {', '.join(self.others)} has moves that yours lacks, and is "
+                f"The game has split: {' and '.join(self.others)}'s copy has moves that yours lacks, and is "
                 "paused. They can give it up and join you, or continue it so that you can join them."
             )
         return (

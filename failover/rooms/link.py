@@ -88,6 +88,8 @@ class Link:
         """How many members this link has served. Each may have a different history, with unrelated revisions."""
         self._discarded_run = 0
         """The last of those members whose play was discarded."""
+        self._given_up: failover.Generation | None = None
+        """The generation in which the player has called `rejoin`, until the member has been reopened."""
         self.split: tuple[failover.GenerationMet, ...] = ()
         """The players who have their own copy of the game. Those whose copy is running come first."""
         self.events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
@@ -231,6 +233,12 @@ class Link:
         with trio.move_on_after(CODE_WAIT_S):
             await self.wait_until(lambda: (self.code or self.ticket) != revoked)
 
+    async def rejoin(self, generation: failover.Generation, member: Member[RoomView]) -> None:
+        """Give up this copy of the game for that of `generation`."""
+        own = member.status().generation
+        member.rejoin(generation)
+        self._given_up = own
+
     def notify(self, event: RoomEvent | None = None) -> None:
         """Queue an event, if one is given, and wake everything that waits for a change."""
         if event is not None:
@@ -248,6 +256,9 @@ class Link:
         self._member, self._is_out_of_sync = member, False
         self.id, self._runs = member.id, self._runs + 1
         self._asked_match, self._stored_index = 0, member.status().durable_index
+        if self._given_up == member.status().generation:
+            self.notify(MoveRejected("rejoin", "The other game did not admit you, so you are still in this one."))
+        self._given_up = None
 
     def on_misfit(self, error: WrongVersion | NotAdmitted) -> None:
         """End `run`, because this program's rules or this player do not fit the room."""
@@ -331,14 +342,15 @@ class Link:
                 self._set_split(())
 
     def _set_split(self, split: tuple[failover.GenerationMet, ...]) -> None:
-        before = self.split
+        before = self._split_event()
         self.split = tuple(sorted(split, key=lambda each: not each.has_host))
-        if self.split == before:
-            return
-        if self.split:
-            self.notify(Split(tuple(each.name for each in self.split), can_rejoin=self.split[0].has_host))
-        else:
-            self.notify(SplitEnded())
+        if (event := self._split_event()) != before:
+            self.notify(event)
+
+    def _split_event(self) -> Split | SplitEnded:
+        if not self.split:
+            return SplitEnded()
+        return Split(tuple(each.name for each in self.split), can_rejoin=self.split[0].has_host)
 
     def _pause(self, missing: tuple[str, ...]) -> None:
         paused = Paused(missing)

@@ -169,6 +169,12 @@ class RoomView:
     last_revisions: Mapping[bytes, int]
     """For each generation whose commands this member has applied, the last revision that this history includes."""
 
+    def includes(self, generation: bytes, revision: int) -> bool:
+        """Return whether this history is known to have passed through a state that a generation had."""
+        if generation == self.generation:
+            return revision <= self.room.revision
+        return revision <= self.last_revisions.get(generation, -1)
+
 
 class RoomMachine:
     """The `StateMachine` of a room."""

@@ -7,11 +7,12 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
+from functools import partial
 from types import GenericAlias
 from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
-from failover import Member, UsageError
+from failover import UsageError
 from failover.rooms.context import RESULT
 from failover.rooms.conversion import Mismatch
 from failover.rooms.events import RoomClosed, RoomEvent
@@ -377,12 +378,8 @@ class Room(Generic[View, Lobby, Live]):
             return self._rejected(
                 "rejoin", f"{split[0].name}'s game is paused. You can join it once it continues."
             )
-
-        async def rejoin(member: Member[Any]) -> None:
-            member.rejoin(split[0].generation)
-
         reply: Reply[None] = Reply(self._refresh)
-        self._link.spawn("rejoin", rejoin, reply)
+        self._link.spawn("rejoin", partial(self._link.rejoin, split[0].generation), reply)
         return reply
 
     def close(self) -> None:

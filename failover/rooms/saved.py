@@ -209,6 +209,7 @@ def delete(path: Path) -> None:
 def _delete_files(path: Path) -> None:
     kept = {each.path for each in _played_archives(path.parent) if each.storage == path}
     if kept:
+        kept |= {each.with_suffix(".keep") for each in kept}
         kept.add(path.with_suffix(".json"))
     for file in set(_files(path)) - kept:
         with suppress(OSError):

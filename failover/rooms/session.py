@@ -204,6 +204,8 @@ class Session:
         if isinstance(target, SavedRoom):
             if not target.path.exists():
                 raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
+            if target.path.suffix == ".archive":  # one that cannot be resumed must stay an archive
+                check_saved(self._schema, target.path)
             path = saved.unarchived(type(self._schema.game), target)
             known = saved.read_summary(path) or Summary(self._schema.game.version, self._name)
             return await self._reopen(stack, path, known)

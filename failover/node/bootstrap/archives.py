@@ -3,9 +3,13 @@
     NAME.left-GENERATION-N.archive     the whole game, as a storage file (see `detached_copy`)
     NAME.left-GENERATION-N.jsonl       the moves that the other generation lacks, if any
     NAME.left-GENERATION-N.snapshot    the snapshot, if it has replaced some of those moves
+    NAME.left-GENERATION-N.keep        an empty file that makes an idle archive count as one with play
 
 N counts up. It is followed by "-idle" if the history had no play to lose. The two kinds are limited separately, so
 that a player who is often away never displaces a game that was given up.
+
+A member discards its log before it downloads the other one. If the host fails in between, even an idle archive is
+the only copy of the moves that both sides had. It therefore has a `.keep` file until the download is complete.
 """
 
 from __future__ import annotations
@@ -55,7 +59,8 @@ def archives_in(folder: Path) -> list[Archive]:
     found = []
     for path in folder.glob("*.archive"):
         if name := _NAME.fullmatch(path.name):
-            found.append(Archive(path, folder / name["storage"], int(name["number"]), not name["idle"]))
+            has_play = not name["idle"] or path.with_suffix(".keep").exists()
+            found.append(Archive(path, folder / name["storage"], int(name["number"]), has_play))
     return sorted(found, key=lambda each: each.number)
 
 
@@ -106,6 +111,17 @@ def write_archive(source: Storage, path: Path, left: Generation, entropy: Entrop
             temporary.unlink(missing_ok=True)
 
 
+def mark_only_copy(path: Path) -> None:
+    """Make an idle archive count as one with play."""
+    _write_atomically(path.with_suffix(".keep"), ())
+
+
+def unmark_only_copy(path: Path) -> None:
+    """Undo `mark_only_copy`. If that fails, the archive is merely kept for longer."""
+    with suppress(OSError):
+        path.with_suffix(".keep").unlink()
+
+
 def delete_oldest(storage: Path) -> None:
     """Delete a storage file's archives beyond the limits, except for those that have been opened as a game."""
     archives = _archives_of(storage)
@@ -114,7 +130,7 @@ def delete_oldest(storage: Path) -> None:
     for archive in (*played[:-PLAYED_MAX], *idle[:-IDLE_MAX]):
         with suppress(FailoverError, OSError):  # the file is in use or protected, and the next rejoin tries again
             if _is_unused(archive.path):
-                for suffix in (".jsonl", ".snapshot", ".archive"):
+                for suffix in (".jsonl", ".snapshot", ".keep", ".archive"):
                     archive.path.with_suffix(suffix).unlink(missing_ok=True)
 
 

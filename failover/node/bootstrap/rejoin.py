@@ -16,6 +16,7 @@ Finally, it takes no part in elections until its log includes the new admission.
 from __future__ import annotations
 
 import logging
+import os
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -42,7 +43,7 @@ from failover.node.bootstrap.join_client import NOTE_CLUSTER, JoinClient
 from failover.node.runtime.surroundings import Entropy
 from failover.raft.effects import HardState
 from failover.state import versions
-from failover.state.log_records import MemberInfo
+from failover.state.log_records import MemberInfo, TermEnd
 from failover.storage.contract import Storage
 
 log = logging.getLogger("failover")
@@ -62,6 +63,8 @@ NOTE_REFUSED_BY = "refused by"
 """The key of the metadata record that names a generation which has just refused to take this member back."""
 NOTE_DISCARDED = "discarded"
 """The key of the metadata record that keeps a report of discarded moves until the application has received it."""
+NOTE_ONLY_COPY = "only copy"
+"""The key of the metadata record that names this member's latest archive, until it has the new game."""
 NONCE_SIZE = 16
 PAST_GENERATIONS_MAX = 64
 REJOIN_CONTACTS_MAX = 16
@@ -74,6 +77,8 @@ class Rejoin:
 
     generation: Generation
     left: Generation
+    end: TermEnd
+    """The last log entry that the decision covers."""
     fork_index: LogIndex
     """The index of the last entry before the two histories forked."""
     moves_after: LogIndex | None
@@ -164,7 +169,7 @@ async def rejoin(
     storage.set_note(NOTE_REJOIN, b"")
     contacts = [Contact(each.member, each.parsed_addresses(), ()) for each in plan.contacts]
     contacts = [each for each in contacts if each.addresses][:CONTACTS_MAX]
-    if not contacts:
+    if not contacts or known.generation != plan.left or not _covers_log(plan, storage):
         return None
     request = join_client.request
     if plan.is_by_request:
@@ -215,12 +220,19 @@ async def rejoin(
         NOTE_DEPARTURES: encode_log_ends(_departures(storage, plan.left)),
         NOTE_GIVEN_UP: None,
         NOTE_LAST_MOVE: None,
+        NOTE_ONLY_COPY: os.fsencode(Path(report.archive).name),
     }
     if report.kept_in:
         storable = replace(report, kept_in=_as_utf8(report.kept_in), archive=_as_utf8(report.archive))
         notes[NOTE_DISCARDED] = _REPORT_CODEC.encode(storable)
     storage.begin_anew(HardState(term, None, before.promise_ceiling_s), notes)
     return accepted, report
+
+
+def _covers_log(plan: Rejoin, storage: Storage) -> bool:
+    """Return False if the log has grown since the decision, as under an older library that ignored the plan."""
+    limit = plan.end.term, plan.end.last_index
+    return all((end.term, end.last_index) <= limit for end in term_ends(storage.load()))
 
 
 async def _ask(
@@ -266,13 +278,30 @@ def save_history(storage: Storage, plan: Rejoin, machine: object, entropy: Entro
         report = replace(report, archive=str(archive))
     except StorageFailed as error:
         if plan.has_play:
-            raise
+            raise StorageFailed(f"{error}; the game was kept, because it could not be archived") from error
         log.warning("%s; rejoining anyway, because no confirmed move is lost", error)
     if plan.moves_after is not None and (moves or plan.has_play):
         archives.write_moves(storage, archive.with_suffix(".jsonl"), moves, plan.moves_after)
         report = replace(report, kept_in=str(archive.with_suffix(".jsonl")))
     archives.delete_oldest(path)
+    if report.archive and not plan.has_play:
+        archives.mark_only_copy(archive)
     return report
+
+
+def only_copy(storage: Storage) -> Path | None:
+    """Return the archive that is this member's only copy of the game, if it has yet to download the new one."""
+    name = storage.get_note(NOTE_ONLY_COPY)
+    path = getattr(storage, "file", None)
+    return path.with_name(os.fsdecode(name)) if name and isinstance(path, Path) else None
+
+
+def finish_rejoin(storage: Storage, archive: Path) -> None:
+    """Record that the storage holds the game again, so that the result of `only_copy` is no longer needed."""
+    from failover.node.bootstrap import archives  # noqa: PLC0415
+
+    archives.unmark_only_copy(archive)
+    storage.set_note(NOTE_ONLY_COPY, b"")
 
 
 def _as_utf8(path: str) -> str:

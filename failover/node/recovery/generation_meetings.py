@@ -77,8 +77,8 @@ class _Meeting:
     have_both_run: bool = False
     blocked_since: float = math.inf
     """Since when a side has had a host without either member being able to join the other by itself."""
-    joining_at: float = -math.inf
-    """When the peer last asked to join this member's generation."""
+    is_joining: bool = False
+    """Whether the peer has asked to join this member's generation since it last reported its own."""
     sent: tuple[bool, bool | None] | None = None
     """The values of `has_host` and `has_played` that the peer was last sent."""
     reported: GenerationMet | None = None
@@ -130,12 +130,13 @@ class GenerationMeetings:
             self._meetings[sender] = _Meeting(lineage, now, now, reported=known.reported if known else None)
         elif isinstance(lineage, type(known.theirs)):  # a peer may also send the older forms, which say less
             known.theirs, known.heard_at = lineage, now
+            known.is_joining = False
         self.review()
 
     def on_rejoin_request(self, sender: MemberId) -> None:
         """Record that a peer is giving up its generation for this one."""
         if sender in self._meetings:
-            self._meetings[sender].joining_at = self._loop.clock()
+            self._meetings[sender].is_joining = True
 
     def review(self, *, is_periodic: bool = False) -> None:
         """Send any change to the peers in other generations, report the meetings, and move if the rule says so."""
@@ -293,6 +294,7 @@ class GenerationMeetings:
         """Return the peers that can admit this member to `generation`, with the most recently heard first."""
         latest_first = sorted(self._meetings.items(), key=lambda item: -item[1].heard_at)
         met = {member: each for member, each in latest_first if each.generation == generation}
+        met = {member: each for member, each in met.items() if not each.is_joining} or met
         newer = {member: each for member, each in met.items() if isinstance(each.theirs, LineageWithMoves)}
         return newer or met
 
@@ -312,13 +314,19 @@ class GenerationMeetings:
             )
         now = self._loop.clock()
         has_host = self._has_host()
-        is_joining_us = has_host and any(now - each.joining_at < EXPIRY_S for each in met.values())
-        if is_joining_us or self._generations.is_leaving:
+        if (has_host and self._is_given_up(generation, now)) or self._generations.is_leaving:
             return  # if the other side gave up first, this game is the one that remains
         # If both sides stop at once, neither finds a host. One gives up first, resumes, and admits the other.
         is_persistent = meeting.theirs.has_host and (not has_host or self._yields_to(meeting))
         self._engine.stop()
         self._leave(meeting, self._compare(meeting, now), attempts=2 if is_persistent else 1)
+
+    def _is_given_up(self, generation: Generation, now: float) -> bool:
+        """Return whether a generation's members have just left it for this one, so that it no longer runs."""
+        met = [each for each in self._meetings.values() if each.generation == generation]
+        recent = [each for each in met if now - each.heard_at <= EXPIRY_S]
+        is_running = any(each.theirs.has_host and not each.is_joining for each in recent)
+        return not is_running and any(each.is_joining for each in recent)
 
     def _stop_if_log_ends_at(self, end: TermEnd) -> bool:
         """Stop the engine, unless the heartbeat thread has accepted entries that the decision did not cover."""
@@ -342,6 +350,7 @@ class GenerationMeetings:
         plan = Rejoin(
             generation=generation,
             left=self._engine.generation,
+            end=comparison.end,
             fork_index=comparison.shared.index,
             moves_after=comparison.matched if comparison.has_moves else None,
             has_play=comparison.has_play or not comparison.is_final,

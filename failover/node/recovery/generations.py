@@ -34,7 +34,7 @@ from failover.node.bootstrap.history_notes import (
     encode_log_ends,
     stored_log_ends,
 )
-from failover.node.bootstrap.rejoin import NOTE_PAST_GENERATIONS
+from failover.node.bootstrap.rejoin import NOTE_PAST_GENERATIONS, NOTE_VOTES_FROM, finish_rejoin, only_copy
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.requests.client import RequestClient
@@ -86,6 +86,8 @@ class Loss:
         return max(0, self.accepted - self.held, self.own_requests)
 
     def __str__(self) -> str:
+        if not self.entries and self.ahead:
+            return f"other members have later commands; {len(self.left_behind)} members are left behind"
         if not self.entries:
             return f"no commands are known to be lost; {len(self.left_behind)} members are left behind"
         return f"{self.entries} committed commands would be lost; {len(self.left_behind)} members are left behind"
@@ -127,6 +129,8 @@ class Generations:
         """The generations that this member has left."""
         self._departures = stored_log_ends(context.storage, NOTE_DEPARTURES)
         self._given_up = stored_log_ends(context.storage, NOTE_GIVEN_UP)
+        self._only_copy = only_copy(context.storage)
+        self._readmitted_at = int(context.storage.get_note(NOTE_VOTES_FROM) or 0)
         self._replica.on_fork = self._record_fork
 
     @property
@@ -184,6 +188,8 @@ class Generations:
         Both are switched in one step, so that no message from one generation reaches the other.
         """
         reason = core.recovery_blocker(now)
+        if reason and self._only_copy is not None:
+            reason += f"; the game that it had before rejoining is saved in {self._only_copy}"
         if self.is_switching:
             reason = "it is already starting or joining another generation"
         if reason:
@@ -209,6 +215,16 @@ class Generations:
             parent = cluster_info.ancestors[0]
             self._begun = None
             self._emit(GenerationBegan(cluster_info.generation, parent.generation, parent.index))
+
+    async def finish_rejoin(self) -> None:
+        """Wait until this member has the game that it rejoined, and then stop protecting its archive."""
+        if self._only_copy is None:
+            return
+        while self._replica.applied_index < self._readmitted_at:
+            await self._context.lifecycle.changed.park()
+        # The writer runs this job after it has stored the entries.
+        self._engine.writer.run(partial(finish_rejoin, self._context.storage, self._only_copy), lambda _: None)
+        self._only_copy = None
 
     def _record_fork(self, record: NewGeneration) -> None:
         parent = record.parent

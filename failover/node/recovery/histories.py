@@ -11,10 +11,9 @@ Only play in the middle range is a loss. Whatever is unknown widens that range, 
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Collection, Sequence
 
-from failover.ids import LogEnd, LogIndex, MemberId, Term, immutable
+from failover.ids import LogEnd, LogIndex, MemberId, immutable
 from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
 from failover.node.recovery.generations import Generations
 from failover.node.runtime.context import NodeContext
@@ -85,8 +84,12 @@ class Histories:
             committed: The peer's commit index.
             departures: Where the logs of other members ended when they left their generations.
         """
-        shared = common_ancestor(self._generations.lineage(), theirs.line)
-        facts = self._engine.with_core(lambda core, now: self._read_log(core, now, theirs, shared, departures))
+        mine = self._generations.lineage()
+        shared = common_ancestor(mine, theirs.line)
+        own_fork = next((each for each in mine[1:] if each.generation == shared.generation), None)
+        facts = self._engine.with_core(
+            lambda core, now: self._read_log(core, now, theirs, shared, own_fork, departures)
+        )
         moves = self._moves(facts)
         last_play = max((index for index in moves if index <= facts.confirmable), default=0)
         # A fork commits its founder's whole log. The parent generation may yet overwrite the same entries.
@@ -103,13 +106,22 @@ class Histories:
         )
 
     def _read_log(
-        self, core: Core, now: float, theirs: Lineage, shared: Ancestor, departures: Sequence[LogEnd]
+        self,
+        core: Core,
+        now: float,
+        theirs: Lineage,
+        shared: Ancestor,
+        own_fork: Ancestor | None,
+        departures: Sequence[LogEnd],
     ) -> _LogFacts:
         log = core.log
         applied = self._replica.applied_index
         generation = self._engine.generation
         is_in_parent = shared.generation == generation
-        matched = _matched_index(log, shared)
+        terms = [TermEnd(term, index) for index, term in log.last_terms(OWN_TERMS_MAX)]
+        if own_fork is not None:  # after a fork, the two sides use the same numbers for different terms
+            terms = [*own_fork.terms, *(each for each in terms if each.last_index <= own_fork.index)]
+        matched = shared_index(terms, shared)
         # The peer's figure refers to an earlier report, so it is used only for entries that cannot have changed.
         if isinstance(theirs, LineageWithMoves) and (not is_in_parent or theirs.matched < log.base_index):
             matched = max(matched, min(theirs.matched, shared.index))
@@ -197,39 +209,15 @@ def _is_up_to_date(fork: Ancestor, log: LogReader) -> bool:
     return (fork.terms[0].term, fork.terms[0].last_index) >= (log.last_term, log.last_index)
 
 
-def _matched_index(log: LogReader, shared: Ancestor) -> LogIndex:
-    # The two logs diverge at the end of a term in one of them, or at the fork.
-    ends = {index for index, _ in log.last_terms(OWN_TERMS_MAX)}
-    ends |= {shared.index, *(end.last_index for end in shared.terms)}
-    return shared_index([(at, term) for at in sorted(ends) if (term := log.term_at(at))], shared)
+def shared_index(terms: Sequence[TermEnd], shared: Ancestor) -> LogIndex:
+    """Return the highest index up to which a log with these terms is known to match the one in `shared`.
 
-
-def shared_index(positions: Sequence[tuple[LogIndex, Term]], shared: Ancestor) -> LogIndex:
-    """Return the highest index up to which the local log is known to match a peer's log.
-
-    Two logs that have the same term at an index are identical up to that index (Raft paper, section 5.3).
-
-    Args:
-        positions: the (index, term) pairs of the local log, in ascending order.
-        shared: describes the peer's log. `shared.terms` gives the last index of each recent term. `shared.index`
-            is an upper bound on the result.
+    Two logs that have entries of the same term received them from the same leader. Both therefore match that
+    leader's log for as long as the term lasts in them (Raft paper, section 5.3).
     """
-    ends = sorted((end.last_index, end.term) for end in shared.terms)
-    lasts = [last for last, _ in ends]
-    for index, term in reversed(positions):
-        if index > shared.index:
-            continue
-        at = bisect_left(lasts, index)
-        # If both logs have the same term at this index, they match up to here (Raft paper, section 5.3).
-        #
-        # The peer reports only where each term ends, so the start of its oldest reported term is unknown. The
-        # comparison is safe for that term too. Both logs received that term's entries from the same leader, so
-        # both match that leader's log at least up to this index.
-        if at < len(ends) and ends[at][1] == term:
-            return index
-        if at == 0:
-            break  # the peer reported no terms for older entries
-    return LogIndex(0)
+    theirs = {each.term: each.last_index for each in shared.terms}
+    ends = (min(each.last_index, theirs[each.term]) for each in terms if each.term in theirs)
+    return min(max(ends, default=LogIndex(0)), shared.index)
 
 
 def common_ancestor(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> Ancestor:

@@ -196,10 +196,10 @@ class Gateway:
         if basis is None:
             raise HttpError(400, "`basis` must be a value from a poll, unchanged.")
         generation = bytes.fromhex(basis[1])
-        if generation == self._member.state.generation:
-            return True
-        await self._member.read_barrier()
-        return int(basis[2]) <= self._member.state.last_revisions.get(generation, -1)
+        revision = int(basis[2])
+        if not self._member.state.includes(generation, revision):
+            await self._member.read_barrier()  # this member may only be behind
+        return self._member.state.includes(generation, revision)
 
     def _heartbeat(self) -> dict[str, Any]:
         room, paused = self._member.state.room, self._link.paused

@@ -14,7 +14,7 @@ from failover.node.bootstrap import archives
 from failover.node.runtime.disk_writer import InlineWriter
 from failover.raft.messages import AppendEntries
 from failover.state.log_records import TERMS_MAX
-from tests.unit.support.world import Air, World, crash, host_of, settled, until, voters
+from tests.unit.support.world import Air, Ledger, World, crash, host_of, settled, until, voters
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
 
@@ -208,6 +208,49 @@ async def test_rejoin_gives_up_only_the_copy_of_the_caller(game):
     assert ben.events(QuorumLost) and not ben.events(Stopped)
     ben.member.rejoin(cyn.member.status().generation)
     assert (await game.rejoined(ben)).member.state == cyn.member.state
+
+
+async def test_rejoin_works_just_after_one_member_of_the_other_side_has_come_over(game):
+    ada, _, _, dan, eve = await game.start(5)
+    await game.go_alone(eve)
+    for player in (ada, eve):
+        await player.member.request(player.member.id)
+    game.cut.clear()
+    await trio.sleep(20)
+    dan.member.rejoin(eve.member.status().generation)
+    await game.rejoined(dan)
+    eve.member.rejoin(ada.member.status().generation)
+    assert (await game.rejoined(eve)).member.state == ada.member.state
+
+
+async def test_a_stored_plan_does_not_cover_what_an_older_library_has_confirmed_since(game, monkeypatch):
+    ada, ben = await game.start(2)
+    for each in (ada, ben):
+        await game.go_alone(each)
+    await ada.member.request(b"played")
+    game.cut.clear()
+    await until(lambda: ben.events(Stopped), 60)
+    game.cut.add(ada.address)
+    with monkeypatch.context() as older:
+        older.setattr("failover.node.bootstrap.startup.stored_rejoin", lambda storage: None)
+        ben = await game.restart(ben)
+    await ben.member.request(b"later")
+    game.cut.clear()
+    ben = await game.restart(ben)
+    await ben.member.read_barrier()
+    assert ben.member.state == (b"shared", b"later")
+
+
+async def test_an_idle_copy_returns_unasked_after_both_logs_were_compacted(game, monkeypatch):
+    monkeypatch.setattr(Ledger, "is_move", lambda self, command, sender: command != b"tick", raising=False)
+    ada, ben = await game.start(2, settings=COMPACTING)
+    for player, command in (ada, b"move"), (ben, b"tick"):
+        await game.go_alone(player)
+        for _ in range(30):
+            await player.member.request(command)
+    ben = await game.restart(ben)
+    game.cut.clear()
+    assert (await game.rejoined(ben)).member.state == ada.member.state
 
 
 async def test_a_witness_follows_once_its_players_have_left(game):

@@ -15,9 +15,10 @@ def test_entries_are_shared_only_up_to_the_reported_end_of_their_term() -> None:
     )
 
     def upto(*places: tuple[int, int]) -> int:
-        return shared_index([(failover.LogIndex(i), failover.Term(t)) for i, t in places], shared)
+        return shared_index([TermEnd(failover.Term(t), failover.LogIndex(i)) for i, t in places], shared)
 
     assert upto((10, 3), (20, 3)) == 20
-    assert upto((10, 3), (35, 5), (45, 5)) == 35
+    assert upto((30, 3), (35, 5)) == 35
+    assert upto((30, 3), (45, 5)) == 40
     assert upto((10, 2), (35, 4)) == 0, "the other log's terms before index 30 are unknown"
     assert upto((30, 3), (31, 4), (32, 4)) == 30

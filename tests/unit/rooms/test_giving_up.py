@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 import trio
 
-from failover.rooms import InvalidMove, MovesDiscarded, Split, saved, saved_rooms, timer
+from failover import Refused, StorageCorrupt
+from failover.node.bootstrap import archives
+from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, Split, saved, saved_rooms, timer
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
 pytestmark = [pytest.mark.virtual_time, pytest.mark.slow]
@@ -101,6 +103,64 @@ async def test_a_tap_survives_a_fork_but_does_not_run_in_a_copy_that_lacks_what_
     assert "another copy" in (await say("two", forked))["rejected"]
     assert (await say("three", "nonsense"))["status"] == 400
     assert (await say("four", (await ann.poll(wait=False))["basis"]))["value"] == 1
+
+
+async def test_a_tap_that_waits_on_a_paused_laptop_does_not_run_in_a_fork_that_lacks_its_basis(wifi, nursery):
+    first, _, third = await wifi.screens(3)
+    ann = await wifi.guest(first, "Ann")
+    await first.room.start()
+    await trio.sleep(1)
+    wifi.party.air.cut.add(third.transport.address)
+    await third.until(lambda room: room.is_paused)
+    await ann.move("say", word="seen")
+    basis = (await ann.poll(wait=False))["basis"]
+
+    async def continue_soon():
+        await trio.sleep(0.5)
+        await third.room.continue_alone()
+
+    nursery.start_soon(continue_soon)
+    ann.laptop = third
+    response = await ann.call("move", move="say", match=1, arguments={"word": "reply"}, basis=basis)
+    assert "another copy" in response["rejected"]
+
+
+@pytest.mark.parametrize("host_fails", [False, True])
+async def test_the_copy_of_a_returning_player_is_listed_until_the_game_has_arrived(party, monkeypatch, host_fails):
+    ada, ben = await party.match(names=("Ada", "Ben"))
+    await ben.room.send(Diary.write, "shared")
+    await go_alone(party, ada)
+    if host_fails:  # while Ben writes his archive
+        monkeypatch.setattr(archives, "delete_oldest", lambda _: party.air.lose(ada.transport.address))
+    party.air.cut.clear()
+    await trio.sleep(60)
+    await ben.close()
+    assert len(saved_rooms(Diary, given_up=True)) == host_fails
+    if host_fails:
+        ben = await party.open(Diary, "Ben", ben.room.code)
+        with pytest.raises(Refused, match=r"is saved in .*archive"):
+            await ben.room.continue_alone()
+        assert lines(await party.open(Diary, "Ben", saved_rooms(Diary, given_up=True)[0])) == ["Ben: shared"]
+
+
+async def test_a_rejoin_that_finds_no_host_is_reported_and_keeps_the_game(party):
+    ada, ben = await split_match(party)
+    party.air.cut.add(ada.transport.address)
+    await ben.room.rejoin()
+    await ben.until(lambda _: ben.seen(MoveRejected))
+    await ben.room.send(Diary.write, "still here")
+    assert lines(ben) == ["Ben: alone", "Ben: still here"]
+
+
+async def test_a_damaged_archive_does_not_become_a_saved_room(party):
+    _, ben = await split_match(party)
+    await ben.room.rejoin()
+    await ben.until(lambda _: ben.seen(MovesDiscarded))
+    [given_up] = saved_rooms(Diary, given_up=True)
+    given_up.path.write_bytes(b"damaged" * 1000)
+    with pytest.raises(StorageCorrupt):
+        await party.open(Diary, "Ben", given_up)
+    assert given_up.path.exists() and len(saved_rooms(Diary)) == 2
 
 
 async def test_moves_that_were_chosen_on_discarded_play_are_rejected(party):
