@@ -6,7 +6,7 @@ them. An empty file, `NAME.hidden`, keeps a room out of those menus.
 Other players may be unable to resume without this copy, which can hold the only vote and the latest moves. So a
 room that has expired, or that the player left without the others' confirmation, is only hidden at first.
 
-A game that the player gave up is an archive, `NAME.db.left-*.archive`. It outlasts the room, together with the
+A game that the player gave up is an archive, `NAME.db.*.archive`. It outlasts the room, together with the
 summary, and becomes a room of its own when it is resumed.
 """
 

@@ -6,7 +6,8 @@
     NAME.left-GENERATION-N.keep        an empty file that makes an idle archive count as one with play
 
 N counts up. It is followed by "-idle" if the history had no play to lose. The two kinds are limited separately, so
-that a player who is often away never displaces a game that was given up.
+that a player who is often away never displaces a game that was given up. If not even an unconfirmed move was
+discarded, the name has "copy" for "left", because users take a "left" file as the sign of discarded moves.
 
 A member discards its log before it downloads the other one. If the host fails in between, even an idle archive is
 the only copy of the moves that both sides had. It therefore has a `.keep` file until the download is complete.
@@ -40,7 +41,7 @@ PLAYED_MAX = 8
 IDLE_MAX = 2
 NOTE_ARCHIVED_TERM = "archived term"
 """The key of the metadata record that stores an archive's first Raft term. Running the archive raises the term."""
-_NAME = re.compile(r"(?P<storage>.+)\.left-[0-9a-f]{8}-(?P<number>\d+)(?P<idle>-idle)?\.archive")
+_NAME = re.compile(r"(?P<storage>.+)\.(left|copy)-[0-9a-f]{8}-(?P<number>\d+)(?P<idle>-idle)?\.archive")
 
 
 @immutable
@@ -68,13 +69,14 @@ def _archives_of(storage: Path) -> list[Archive]:
     return [each for each in archives_in(storage.parent) if each.storage.name == storage.name]
 
 
-def next_path(storage: Path, left: Generation, *, has_play: bool) -> Path:
+def next_path(storage: Path, left: Generation, *, has_play: bool, has_moves: bool = True) -> Path:
     """Return the path for a storage file's next archive."""
     number = max((each.number for each in _archives_of(storage)), default=0)
+    prefix = "left" if has_play or has_moves else "copy"
     kind = "" if has_play else "-idle"
     while True:
         number += 1
-        path = storage.with_name(f"{storage.name}.left-{left.hex()[:8]}-{number}{kind}.archive")
+        path = storage.with_name(f"{storage.name}.{prefix}-{left.hex()[:8]}-{number}{kind}.archive")
         if not path.with_suffix(".jsonl").exists():
             return path
 

@@ -272,7 +272,7 @@ def save_history(storage: Storage, plan: Rejoin, machine: object, entropy: Entro
         return report
     if archives.is_empty(storage):
         return report
-    archive = archives.next_path(path, plan.left, has_play=plan.has_play)
+    archive = archives.next_path(path, plan.left, has_play=plan.has_play, has_moves=bool(moves))
     try:
         archives.write_archive(storage, archive, plan.left, entropy)
         report = replace(report, archive=str(archive))

@@ -151,6 +151,7 @@ async def test_a_member_that_missed_many_hosts_and_snapshots_returns_unasked(gam
     game.cut -= {ben.address, cyn.address}
     [report] = (await game.rejoined(cyn)).events(Rejoined)
     assert (report.had_play, report.kept_in) == (False, "")
+    assert not [*game.folder.glob("*.left-*")]
 
 
 async def test_a_confirmed_command_is_not_left_to_a_peer_whose_leader_will_overwrite_it(game):
