@@ -17,15 +17,15 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  quick:
-    name: Quick tests (${{ matrix.os }}, Python ${{ matrix.python }})
+  portable:
+    name: Portable tests (${{ matrix.os }}, Python ${{ matrix.python }})
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, windows-latest, macos-latest]
         python: ["3.11", "3.14"]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 30
+    timeout-minutes: 60
     defaults:
       run:
         shell: bash
@@ -35,23 +35,27 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - id: install
-        run: python -m pip install -e '.[test,game]'
-      # With CI=true, a test that needs root or a system package would fail instead of being skipped.
+        run: python -m pip install -c .ci/constraints.txt -e '.[test,game]' chess
+      # These runners lack root and some system packages, so tests may skip. The Debian job allows no skips.
       - run: CI=false python -m tests
-      # Only this step tests each system's watchdog with a real crash, so it runs even if a test has failed.
+      - run: CI=false PYTEST_ADDOPTS=-ra python -m tests --portable
+      # The README's first command runs even if a test has failed.
       - if: ${{ !cancelled() && steps.install.outcome == 'success' }}
         run: demo-game showcase --headless
 
   all:
     name: All tests (Debian 12)
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 180 # with the long tier
     container:
       image: debian:12
       options: --privileged --init --shm-size=1g # the tests create network namespaces and mount small disks
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the mixed-version tests take the released libraries from the history
+      - run: git config --global --add safe.directory "$PWD" # the container's user does not own the checkout
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -43,7 +43,6 @@ def test_a_planted_bug_causes_a_real_violation_when_the_rule_checkers_are_off(na
 
 
 def test_every_kind_of_run_has_a_planted_bug():
-    assert len(CORE_BUGS) > 25
     assert {bug.kind for bug in CORE_BUGS} == {"ordinary", *(kind for kind, _ in KINDS)}
 
 

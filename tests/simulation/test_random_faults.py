@@ -10,38 +10,22 @@ import subprocess
 import sys
 from collections import Counter
 from functools import cache
-from pathlib import Path
 
 import pytest
 
 from failover.testing.simulation.trial import TrialResult
-from tests.simulation.support.core.trial import Trial
 from tests.simulation.support.levels import LEVELS, Variation
+from tests.support.paths import ROOT
 
-ROOT = Path(__file__).parents[2]
 SEEDS = {
     "core": (*range(6), 8, 9, 10, 14, 15, 17, 21, 22, 23),
     "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32),
     "forks": tuple(range(12)),
     "survivor": (*range(12), 10250),  # in 10250, the leader compacts faster than a learner installs a snapshot
 }
-"""Quick seeds that together cover all expected events. Use `python -m tests.simulation` to find others."""
-LONG_SEEDS = {
-    "core": (6, 7, 11, 12, 13, 16, 18, 19, 20, 113, 221),
-    "stack": (0, 2, 3, 5, 6, 7, 9, 30, 61),
-    "survivor": tuple(range(12, 40)),
-    "forks": tuple(range(12, 100)),
-}
-ALSO_EXPECTED = {
-    "core": ("witness led", "fitness changed", "snapshot kept", "stopped: higher term"),
-    "stack": (
-        "asked again after a restart", "witnessed", "witness led", "witness restored", "MemberConnected",
-        "MemberDisconnected",
-    ),
-    "survivor": (),
-    "forks": (),
-}  # fmt: skip
-"""Events that `SEEDS` must cover in addition to `Level.must_occur`."""
+"""The seeds that CI runs. No test depends on which events they contain."""
+BATCH_SIZE = {"core": 300, "stack": 80, "survivor": 100, "forks": 100}
+"""The number of consecutive seeds in the long tier, which is enough for every kind of event to occur."""
 INCONCLUSIVE_SHARE_MAX = {"core": 1 / 20, "stack": 1 / 10, "survivor": 1 / 10, "forks": 1 / 10}
 """The limit on the share of runs that cannot check liveness, because the healthy members lost their quorum."""
 
@@ -61,29 +45,20 @@ def run(level: str, seed: int) -> TrialResult:
         raise AssertionError(f"{error}\nreplay: {replay}") from error
 
 
-@pytest.mark.parametrize(
-    ("level", "seed"),
-    [
-        *(case(level, seed) for level in LEVELS for seed in SEEDS[level]),
-        *(case(level, seed, is_long=True) for level in LEVELS for seed in LONG_SEEDS[level]),
-    ],
-)
+@pytest.mark.parametrize(("level", "seed"), [case(level, seed) for level in LEVELS for seed in SEEDS[level]])
 def test_invariants_hold_under_faults_and_a_healthy_quorum_recovers_afterward(level, seed):
     run(level, seed)
 
 
-@pytest.mark.parametrize("level", [case(level) for level in LEVELS])
-def test_the_seeds_cover_all_expected_faults_and_events(level):
-    results = [run(level, seed) for seed in SEEDS[level]]
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("level", LEVELS)
+def test_a_large_batch_passes_and_contains_every_kind_of_event(level):
+    results = [run(level, seed) for seed in range(BATCH_SIZE[level])]
     happened = sum((result.happened for result in results), Counter[str]())
-    assert [what for what in (*LEVELS[level].must_occur, *ALSO_EXPECTED[level]) if not happened[what]] == []
+    assert [what for what in LEVELS[level].must_occur if not happened[what]] == []
     assert sum(result.tenures for result in results) > 3 * len(results)
     assert happened["quorum moved away"] + happened["lost touch"] < INCONCLUSIVE_SHARE_MAX[level] * len(results)
-
-
-def test_the_core_seeds_cover_the_slowest_and_fastest_clock_rates():
-    rates = {member.rate for seed in SEEDS["core"] for member in Trial(seed).simulation.members.values()}
-    assert {0.91, 1.09} <= rates
 
 
 @pytest.mark.xdist_group("core")

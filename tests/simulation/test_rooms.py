@@ -28,9 +28,10 @@ from failover.rooms.machine import NOT_APPLIED, RoomMachine
 from failover.rooms.proposer import Proposer
 from failover.rooms.referee import BATCH_MAX, Referee, parse_reply
 from failover.testing import Violation, simulate
+from tests.support.paths import ROOT
 from tests.unit.rooms.support.games import Diary
 
-EXAMPLES = Path(__file__).parents[2] / "docs" / "examples"
+EXAMPLES = ROOT / "docs" / "examples"
 
 
 @functools.cache

@@ -6,7 +6,6 @@ import random
 import re
 from collections import Counter
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 import trio
@@ -19,8 +18,9 @@ from demo_game.table.commands import Accepted, Option, Order, SetOption, decode_
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase
 from failover.testing import FaultKind, Faults, Violation
+from tests.support.paths import ROOT
 
-GUIDE = Path(__file__).parents[2] / "docs" / "low-level" / "testing.md"
+GUIDE = ROOT / "docs" / "low-level" / "testing.md"
 
 
 def test_the_example_in_the_docs_runs_unmodified(capsys):

@@ -15,6 +15,12 @@ def by_tier(count: int, values: Iterable[Any]) -> list[Any]:
     return [pytest.param(value, marks=marks[min(number // count, 2)]) for number, value in enumerate(values)]
 
 
+def long_after(count: int, values: Iterable[Any]) -> list[Any]:
+    """Return values for `parametrize`: CI runs the first `count`, and the rest are long."""
+    listed = list(values)
+    return [*listed[:count], *long(*listed[count:])]
+
+
 def slow(*values: Any) -> list[Any]:
     """Return values for `parametrize` that the quick tier leaves out."""
     return [pytest.param(value, marks=pytest.mark.slow) for value in values]

@@ -16,7 +16,6 @@ from failover.node.runtime.fitness import (
     sample_system,
     score,
 )
-from tests.unit.support.world import host_of, in_virtual_time, until
 
 # --- the score ---
 
@@ -167,7 +166,7 @@ def watch(hints, *, own=None, looks=(), round_trips=()):
     return FitnessWatch(custom=own, sample=look, round_trips_s=lambda: round_trips, set_score=hints.append)
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_load_is_smoothed_so_a_short_burst_barely_lowers_the_score():
     hints = []
     looks = [Computer(0, 0), Computer(0, 3), Computer(3, 6), Computer(3, 9), Computer(3, 12)]
@@ -177,7 +176,7 @@ async def test_load_is_smoothed_so_a_short_burst_barely_lowers_the_score():
     assert 230 < hints[1] < hints[2] < 255
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_a_custom_fitness_is_used_unchanged_and_invalid_values_count_as_zero(caplog):
     hints = []
     said = iter([200, 1, 0, 255, 256, -1, 2.5, "fit", b"7", 7])
@@ -194,7 +193,7 @@ async def test_a_custom_fitness_is_used_unchanged_and_invalid_values_count_as_ze
     assert len(caplog.records) == 1, "an invalid fitness must be logged only once"
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_a_custom_fitness_of_none_selects_the_measured_score(caplog):
     measured, hints, scores = [], [], [1, None, 1]
     looks = [Computer(0, 0), Computer(0, 3)]
@@ -204,69 +203,3 @@ async def test_a_custom_fitness_of_none_selects_the_measured_score(caplog):
         await watch(hints, own=lambda: scores.pop(0) if scores else None, looks=looks).run()
     assert hints[:3] == [1, 1, measured[0]]
     assert not caplog.records
-
-
-# --- members ---
-
-
-@pytest.mark.trio(run=in_virtual_time)
-async def test_every_members_status_shows_the_fitness_scores_and_next_hosts(world):
-    said = {0: 100, 1: 60, 2: 220}
-    founder = await world.open(found=True, fitness=lambda: said[0])
-    await until(lambda: founder.member.is_host)
-    ticket = await founder.member.invite(uses=2)
-    players = [founder, *[await world.open(ticket=ticket, fitness=lambda n=n: said[n]) for n in (1, 2)]]
-    ids = [player.member.id for player in players]
-
-    def shown(player):
-        status = player.member.status()
-        return {each.member: each.hint for each in status.members}, status.next_hosts
-
-    await until(
-        lambda: all(shown(p) == (dict(zip(ids, said.values(), strict=True)), (ids[2], ids[1])) for p in players)
-    )
-    said[1] = 255
-    await until(lambda: all(shown(player)[1] == (ids[1], ids[2]) for player in players))
-    await players[0].close()
-    await until(lambda: host_of(players[1:]))
-    assert players[1].member.is_host, "the fittest takes over"
-
-
-@pytest.mark.trio(run=in_virtual_time)
-async def test_fitness_is_measured_when_the_game_provides_none(world):
-    founder = await world.open(found=True)
-    await until(lambda: founder.member.is_host)
-    await until(lambda: founder.member.status().members[0].hint > 200)
-
-
-@pytest.mark.trio(run=in_virtual_time)
-async def test_the_host_hands_over_to_a_fitter_member_when_configured(world):
-    timing = failover.Timing(fitter_margin=50, fitter_dwell_s=5.0, fitter_rest_s=5.0)
-    settings = failover.Settings(timing=timing)
-    founder = await world.open(found=True, fitness=lambda: 100, settings=settings)
-    await until(lambda: founder.member.is_host)
-    other = await world.open(ticket=await founder.member.invite(), fitness=lambda: 200, settings=settings)
-    await until(lambda: other.member.is_host, 40.0)
-    assert await founder.member.request(b"on") == b"0"
-
-
-@pytest.mark.trio
-async def test_a_member_measures_fitness_on_the_real_system():
-    class Nothing:
-        def apply(self, command, context):
-            return b""
-
-        def view(self):
-            return None
-
-        def snapshot(self):
-            return iter(())
-
-        def restore(self, chunks):
-            list(chunks)
-
-        def digest(self):
-            return b""
-
-    async with failover.open_member(Nothing(), found=True, bind="127.0.0.1") as member:
-        await until(lambda: member.status().members and member.status().members[0].hint > 0)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import subprocess
 import sys
 import textwrap
-from pathlib import Path
 
 import pytest
 
+from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
 
 LAZY_MODULES = {
@@ -36,7 +36,7 @@ OPEN_MEMBER = """
 import sys, trio
 preloaded = set(sys.modules)
 import failover
-from tests.benchmarks.machine import Store
+from tests.tools.benchmarks.machine import Store
 
 async def main():
     async with failover.open_member(Store(), found=True, bind="127.0.0.1") as member:
@@ -47,7 +47,7 @@ trio.run(main)
 
 
 def run(script: str) -> str:
-    root = Path(__file__).parents[3]
+    root = ROOT
     command = [sys.executable, "-c", script]
     child = subprocess.run(command, cwd=root, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert child.returncode == 0, child.stderr
@@ -64,6 +64,7 @@ def test_an_in_memory_member_does_not_load_optional_features():
     assert loaded & LAZY_MODULES == set()
 
 
+@pytest.mark.slow
 def test_code_needed_for_a_failover_is_loaded_right_after_opening():
     run_in_member("""
         assert 'failover.node.status' not in sys.modules
@@ -80,6 +81,7 @@ def test_code_needed_for_a_failover_is_loaded_right_after_opening():
     """)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "script",
     [

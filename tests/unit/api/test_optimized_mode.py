@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 PROGRAM = """
 import cbor2
 from failover.errors import MalformedBytes
@@ -17,6 +19,7 @@ except MalformedBytes as error:
 """
 
 
+@pytest.mark.slow
 def test_an_empty_membership_is_rejected_without_asserts():
     done = subprocess.run([sys.executable, "-O", "-c", PROGRAM], capture_output=True, text=True, check=True)
     assert "at least one voter" in done.stdout

@@ -1,12 +1,10 @@
 """Tests the TOML round trip of `Settings` and the rejection of invalid values."""
 
 import dataclasses
-import math
 
 import pytest
 
 import failover
-from tests.unit.support.world import in_virtual_time
 
 
 @pytest.mark.parametrize(
@@ -101,12 +99,3 @@ def test_a_misspelled_keyword_argument_raises():
 def test_settings_are_frozen():
     with pytest.raises(dataclasses.FrozenInstanceError):
         failover.Settings().alive_s = 3
-
-
-@pytest.mark.trio(run=in_virtual_time)
-async def test_counts_and_sizes_may_be_given_as_floats(world):
-    timing = failover.Timing(promise_max_s=1, window_bytes=2e5, kept_entries=0.0, snapshot_entries=math.inf)
-    host, _ = await world.cluster(2, settings=failover.Settings(timing=timing))
-    assert await host.member.request(b"a move")
-    with pytest.raises(failover.NotHost):
-        await host.member.hand_over("the name of a member")

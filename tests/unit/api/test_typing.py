@@ -4,9 +4,10 @@ import importlib.util
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
+
+from tests.support.paths import ROOT
 
 GAME = """
 from collections.abc import Iterable, Iterator
@@ -58,7 +59,7 @@ failover.start_member(TextReply(), found=True)
 def test_mypy_infers_the_state_type_and_reports_mistakes(tmp_path):
     game = tmp_path / "game.py"
     game.write_text(GAME, encoding="utf-8")
-    root = Path(__file__).parents[3]
+    root = ROOT
     command = [sys.executable, "-m", "mypy", "--strict", "--cache-dir", str(root / ".mypy_cache"), str(game)]
     said = subprocess.run(command, cwd=root, capture_output=True, text=True, check=False).stdout
     wanted = (
@@ -92,7 +93,7 @@ def restart(game: Eights, ctx: GameContext) -> None:
 @pytest.mark.slow
 def test_mypy_accepts_the_room_examples_and_catches_wrong_arguments_to_a_move(tmp_path, require):
     require(importlib.util.find_spec("pygame") is not None, "needs pygame-ce")
-    root = Path(__file__).parents[3]
+    root = ROOT
     examples = root / "docs" / "examples"
     tutorial = (root / "docs" / "rooms" / "tutorial.md").read_text(encoding="utf-8")
     rules, _, loop, additions = re.findall(r"```python\n(.*?)```", tutorial, re.DOTALL)

@@ -1,4 +1,4 @@
-"""How `failover doctor` interprets its measurements. tests/lab/test_doctor.py takes real ones."""
+"""How `failover doctor` interprets its measurements. tests/system/network/test_doctor.py takes real ones."""
 
 from __future__ import annotations
 

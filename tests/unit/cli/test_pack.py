@@ -1,4 +1,4 @@
-"""`failover pack`, apart from PyInstaller. tests/shipping runs real builds."""
+"""`failover pack`, apart from PyInstaller. tests/system/shipping runs real builds."""
 
 from __future__ import annotations
 

@@ -112,7 +112,7 @@ def test_the_fallback_mirrors_brackets_and_keeps_numbers_in_order(monkeypatch: p
     assert displayed.__wrapped__("שרה (12.5)") == "(12.5) הרש"
 
 
-@pytest.mark.skipif(sys.platform != "win32", reason="pyglet substitutes a missing font on other platforms")
+@pytest.mark.only_on("win32", reason="pyglet substitutes a missing font on other platforms")
 def test_the_chosen_font_is_installed() -> None:
     program = (
         "import pyglet; pyglet.options.shadow_window = False;"  # that window would need a screen

@@ -138,6 +138,7 @@ values = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(st.sampled_from([*CORE_KINDS, 64, 65]), st.lists(values, max_size=9))
 def test_arbitrary_fields_raise_nothing_but_malformed_bytes(kind, fields):
     for codec in (CODEC, WIDE):

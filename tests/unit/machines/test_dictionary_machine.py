@@ -10,7 +10,7 @@ import failover
 from failover.machines import ABSENT, PLAIN, RAW, TEXT, DictionaryMachine
 from failover.machines.changes import DONE, FULL, MALFORMED, UNMET, read_reply
 from failover.machines.dictionary_machine import ENTRY_COST, Command, decode_untrusted, value_hash
-from tests.unit.support.machine_driver import CORRUPTIONS, Log, copied
+from tests.support.machine_driver import CORRUPTIONS, Log, copied
 
 keys = st.sampled_from([b"", b"a", b"b", b"bb", b"c" * 1_024])
 values = st.none() | st.sampled_from([b"", b"1", b"2", b"x" * 3_000])

@@ -22,7 +22,7 @@ from failover.machines.queue_machine import (
     TIDY,
     encode,
 )
-from tests.unit.support.machine_driver import ANN, BEN, CORRUPTIONS, Log, copied
+from tests.support.machine_driver import ANN, BEN, CORRUPTIONS, Log, copied
 
 HOLD_S = 10.0
 MEMBERS = (ANN, BEN, None)

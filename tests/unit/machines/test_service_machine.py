@@ -17,9 +17,8 @@ from failover.machines.coding import number, sized
 from failover.machines.service.idempotency_cache import KEY_REUSED, IdempotencyCache
 from failover.machines.service.receipts import FINISH, GIVE_BACK, KEEP, pop, receive, settle
 from failover.machines.service.state import DICTIONARY, ONCE, QUEUE, many, split_batch_reply
-from failover.service import ServiceMachine, dictionary_of, queue_of
-from tests.unit.support.machine_driver import ANN, BEN, CORRUPTIONS, Log, copied
-from tests.unit.support.world import in_virtual_time, until
+from failover.service import ServiceMachine
+from tests.support.machine_driver import ANN, BEN, CORRUPTIONS, Log, copied
 
 STORED = [json.loads(path.read_text("utf-8")) for path in sorted((Path(__file__).parent / "data").glob("*.json"))]
 """Golden data: commands as earlier versions logged them, their replies, and the resulting snapshot."""
@@ -168,21 +167,3 @@ def test_arbitrary_bytes_get_a_reply_and_malformed_commands_change_nothing(comma
     before = machine.digest()
     if log(command)[0] == MALFORMED and command[:1] not in (b"\1", b"\2", b"\3", b"\x09"):
         assert machine.digest() == before
-
-
-@pytest.mark.trio(run=in_virtual_time)
-async def test_one_cluster_has_a_dictionary_and_a_queue(world, nursery):
-    ann, ben = await pair(world)
-    await dictionary_of(ann.member).set("colour", b"blue")
-    assert (await dictionary_of(ben.member).latest())["colour"] == b"blue"
-    async with queue_of(ann.member) as mine, queue_of(ben.member) as yours:
-        await mine.put("mail", {"to": "ben"})
-        async with await yours.get("mail") as item:
-            assert item.value == {"to": "ben"}
-    nursery.cancel_scope.cancel()
-
-
-async def pair(world):
-    ann = await world.open(found=True, machine=ServiceMachine())
-    await until(lambda: ann.member.is_host)
-    return ann, await world.open(ticket=await ann.member.invite(), machine=ServiceMachine())

@@ -18,9 +18,8 @@ from failover.node.membership.joiners import Joiners
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, MemberInfo, NewSecrets, OpenInvite, RemoveMember
 from failover.state.replica import Replica
-from tests.support.waiting import DEADLINE_S
+from tests.support.tally import A, new_replica
 from tests.unit.node.support.log_entries import SECRETS, B, C, apply
-from tests.unit.support.tally import A, member, new_replica, until
 
 pytestmark = pytest.mark.virtual_time
 
@@ -198,88 +197,3 @@ def test_an_invite_that_was_used_up_is_not_opened_again():
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b"i" * 16), A, B)
     apply(replica, None, invite)
     assert not in_directory(replica).admits(Admit(MemberInfo(C, "c", ()), b"i" * 16), 0.0)
-
-
-# Full members.
-
-
-async def test_invites_are_listed_and_closed():
-    async with member(found=True) as founder:
-        await founder.invite(uses=3, expires_s=0)
-        await founder.invite(uses=1, expires_s=60)
-        first, second = founder.invites()
-        assert (first.uses, first.expires_at, second.uses) == (3, 0, 1)
-        assert second.expires_at > 1_700_000_000
-        await founder.close_invite(first.id)
-        await founder.close_invite(first.id)
-        assert founder.invites() == (second,)
-
-
-@pytest.mark.parametrize(
-    "action",
-    [
-        NewSecrets(Secrets(2, b"x" * 32, b"x" * 32)),
-        OpenInvite(b"i" * 16, b"s" * 32, 0, 0),
-        OpenInvite(b"i" * 16, b"s" * 32, 65, 0),
-        OpenInvite(b"i" * 15, b"s" * 32, 1, 0),
-        OpenInvite(b"i" * 16, b"s" * 31, 1, 0),
-    ],
-)
-async def test_invalid_or_host_only_actions_are_refused(action):
-    async with member(found=True) as founder:
-        with pytest.raises(failover.Refused):
-            await founder._parts.requests.act(action)
-
-
-@pytest.mark.parametrize("answer", ["yes", "no"])
-async def test_the_application_decides_about_a_joiner(answer):
-    async with member(found=True, settings=ASKS) as founder:
-        ticket = await founder.invite()
-
-        async def decide() -> None:
-            async for event in founder.events():
-                if isinstance(event, failover.JoinRequested):
-                    assert founder.joiners == (event,) and event.name == "zoe"
-                    await trio.sleep(1.0)
-                    if answer == "yes":
-                        founder.admit(event.member)
-                    else:
-                        founder.refuse(event.member, "not today")
-                    return
-
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(decide)
-            if answer == "yes":
-                async with member(ticket=ticket, name="zoe", settings=ASKS) as zoe:
-                    assert failover.fingerprint(zoe.id) == zoe.fingerprint
-                    with pytest.raises(failover.NotHost):
-                        zoe.admit(founder.id)
-            else:
-                with pytest.raises(failover.NotAdmitted, match="not today"):
-                    async with member(ticket=ticket, name="zoe", settings=ASKS):
-                        pass
-
-
-def test_a_program_with_its_own_loop_can_admit_a_joiner():
-    options = {"bind": "127.0.0.1", "settings": ASKS}
-    with failover.start_member(new_replica()[1], found=True, **options) as host:
-        ticket = host.invite().result(DEADLINE_S)
-        assert len(host.invites()) == 1
-
-        async def main() -> None:
-            async with trio.open_nursery() as nursery:
-
-                @nursery.start_soon
-                async def answers() -> None:
-                    asked: list[failover.JoinRequested] = []
-                    while not asked:
-                        asked = [each for each in host.poll() if isinstance(each, failover.JoinRequested)]
-                        await trio.sleep(0.01)
-                    host.admit(asked[0].member).result(DEADLINE_S)
-
-                async with member(ticket=ticket) as guest:
-                    await until(lambda: len(guest.status().members) == 2)
-
-        trio.run(main)
-        assert host.invites() == (), "the single-use invite must be used up"
-        assert host.fingerprint == failover.fingerprint(host.id)

@@ -34,8 +34,8 @@ from failover.state.deduplication import OUTSTANDING_MAX, IdempotencyTable
 from failover.state.log_records import RECORDS
 from failover.state.replica import Replica
 from failover.testing.simulation.trio_runs import deterministic_runs
+from tests.support.tally import A, context_of, new_replica
 from tests.support.tiers import by_tier
-from tests.unit.support.tally import A, context_of, new_replica
 
 TERMS = 12
 CALLS = 150
@@ -301,6 +301,7 @@ BUGS = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plant", BUGS, ids=lambda plant: plant.__name__)
 def test_an_injected_bug_is_detected(plant: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch):
     plant(monkeypatch)

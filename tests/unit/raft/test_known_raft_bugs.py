@@ -79,6 +79,7 @@ arrive.
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("moment_s", [*MOMENTS_S[::2], *long(*MOMENTS_S[1::2])])
 def test_a_partition_during_a_membership_change_loses_nothing_and_allows_no_second_host(moment_s):
     """Symptoms: lost updates and two leaders after a change, a partition and a crash (RedisLabs/redisraft#17, #28,

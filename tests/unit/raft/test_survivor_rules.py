@@ -1,4 +1,4 @@
-"""The survivor of two voters, as leader. tests/exploration checks the rules in every order of events."""
+"""The survivor of two voters, as leader. The model checker checks the rules in every order of events."""
 
 from __future__ import annotations
 

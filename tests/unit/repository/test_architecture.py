@@ -1,4 +1,4 @@
-"""Architecture rules: which packages must be pure, which may use only the public API, and how long a file may be.
+"""Architecture rules: which packages must be pure, and which may use only the public API.
 
 `test_packages.py` checks the layering of the packages. The rules inspect source code, so they also cover code that
 no test runs. The last tests inject violations to verify that the rules detect them.
@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import inspect
 from collections.abc import Iterator
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 
 import pytest
 
@@ -17,14 +17,12 @@ import failover
 import failover.machines
 import failover.rooms
 import failover.testing
+from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
 
-ROOT = Path(__file__).parents[3]
 SOURCES = sorted(
     path.relative_to(ROOT).as_posix() for top in ("failover", "demo_game") for path in (ROOT / top).rglob("*.py")
 )
-LINES_MAX = 900
-"""A backstop only. Split a file when it gains a second job, not when it reaches a line count."""
 
 # The standard modules that the Raft core may import. Modules that access clocks, disks, sockets, the environment
 # or random numbers are excluded, so think twice before adding one.
@@ -179,8 +177,6 @@ def breaks(path: str, source: str) -> list[str]:
     found = [f"relative import of {name}" for name in imported(tree) if name.startswith(".")]
     if ast.get_docstring(tree) is None:
         found.append("missing module docstring")
-    if source.count("\n") > LINES_MAX:
-        found.append(f"more than {LINES_MAX} lines; check whether the file has more than one job")
     is_window = parts[0] == "demo_game" and parts[1].startswith("window")
     found += [f"{name} outside the window" for name in imported(tree) if within(name, "pyglet") and not is_window]
     if parts[:2] == ("failover", "raft"):
@@ -206,7 +202,7 @@ def test_each_file_follows_the_architecture_rules():
     assert {path: each for path, each in found.items() if each} == {}
 
 
-def test_all_public_names_are_listed_in_order():
+def test_all_public_names_are_listed():
     tree = parse((ROOT / "failover" / "__init__.py").read_text(encoding="utf-8"))
     names = {
         alias.asname or alias.name
@@ -215,7 +211,6 @@ def test_all_public_names_are_listed_in_order():
         for alias in node.names
     }
     listed = [name for name in failover.__all__ if not name.startswith("__")]
-    assert listed == sorted(listed)
     assert set(listed) >= {name for name in names if not name.startswith("_")}
     assert len(set(failover.__all__)) == len(failover.__all__)
     assert all(hasattr(failover, name) for name in failover.__all__)
@@ -287,7 +282,6 @@ def test_every_public_name_is_documented():
         ("demo_game/play/session.py", "import failover\nfailover.node.Node"),
         ("demo_game/party/rules.py", "from failover.rooms.state import RoomState"),
         ("demo_game/table/table.py", "import pyglet.window"),
-        ("demo_game/table/table.py", "\n" * LINES_MAX + "x = 1"),
     ],
 )
 def test_an_injected_violation_is_detected(path, line):

@@ -8,7 +8,7 @@ from unittest.mock import patch
 
 import pytest
 
-from tests.__main__ import ROOT
+from tests.support.paths import ROOT
 
 SCRIPT = ROOT / "tests" / "check_python.py"
 

@@ -6,16 +6,16 @@ import ast
 import runpy
 import sys
 import time
-from pathlib import Path
 
 import pytest
 
 from failover.node.runtime import surroundings
 from failover.node.runtime.surroundings import system_clock
 from failover.service import command_supervisor
+from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
 
-LIBRARY = Path(__file__).parents[3] / "failover"
+LIBRARY = ROOT / "failover"
 CAN_BE_SET = {
     ("time", "time"),
     ("time", "time_ns"),

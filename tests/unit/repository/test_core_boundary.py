@@ -1,16 +1,16 @@
 """The Raft core is encapsulated: only the engine holds it, and policy code cannot reach safety-critical state."""
 
 import ast
-from pathlib import Path
 
 import pytest
 
 from failover.raft.core import Core
 from failover.raft.effects import HardState
 from failover.raft.timing import Timing
+from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
 
-LIBRARY = Path(__file__).parents[3] / "failover"
+LIBRARY = ROOT / "failover"
 SOURCES = sorted(path.relative_to(LIBRARY).as_posix() for path in LIBRARY.rglob("*.py"))
 PUBLIC = {"connectivity", "core", "effects", "membership", "messages", "status", "timing"}
 POLICY_MAY_IMPORT = {

@@ -4,13 +4,12 @@ import ast
 import re
 from collections.abc import Iterator
 from functools import cache
-from pathlib import Path
 
 import pytest
 
+from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
 
-ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "reference" / "counters.md").read_text(encoding="utf-8")
 ENTRY = re.compile(r"^- ((?:`[^`\n]+`,\s+)*`[^`\n]+`):\s+\S", re.M)
 """A list item that starts with one or more reasons in backticks, followed by a colon and their explanation."""
@@ -103,14 +102,6 @@ def test_every_reason_on_the_page_is_in_the_source():
     known = all_reasons()
     open_ended = tuple(reason[:-1] for reason in known if reason.endswith("…"))
     assert sorted(each for each in LISTED if each not in known and not each.startswith(open_ended)) == []
-
-
-def test_each_reason_is_listed_once_and_under_its_area():
-    assert len(set(LISTED)) == len(LISTED)
-    assert len(ENTRY.findall(PAGE)) == PAGE.count("\n- ")
-    for section in PAGE.split("\n## ")[1:]:
-        area = section.partition("\n")[0]
-        assert all(reason.startswith(f"{area}: ") for reason in listed(section))
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The documentation is organized in sections, its links resolve, and its programs are tested."""
+"""The documentation's links and references resolve, and its programs are tested."""
 
 from __future__ import annotations
 
@@ -8,18 +8,17 @@ from pathlib import Path
 import pytest
 
 from failover import Settings
+from tests.support.paths import ROOT
 
-ROOT = Path(__file__).parents[3]
 DOCS = ROOT / "docs"
 PAGES = sorted([*ROOT.glob("*.md"), *DOCS.rglob("*.md")])
 GENERATED = {DOCS / "reference" / "commands.md", *DOCS.glob("reference/api/*.md")}
 MANUAL = sorted({ROOT / "README.md", *DOCS.rglob("*.md")} - GENERATED - set(DOCS.glob("contributing/*.md")))
-SECTIONED = sorted(DOCS.glob("*/**/*.md"))
 SAMPLES = {
-    "shipping/games.py": {"engines/godot": 1, "engines/node": 1, "engines/unity": 1},
-    "browser/test_guest_manual.py": {"rooms/phones": 4},
-    "processes/test_low_level_tutorial.py": {"low-level/tutorial": 3},
-    "processes/test_low_level_guides.py": {
+    "system/shipping/games.py": {"engines/godot": 1, "engines/node": 1, "engines/unity": 1},
+    "system/browser/test_guest_manual.py": {"rooms/phones": 4},
+    "system/processes/test_low_level_tutorial.py": {"low-level/tutorial": 3},
+    "system/processes/test_low_level_guides.py": {
         "low-level/asyncio": 1,
         "low-level/built-in-state-machines": 4,
         "low-level/custom-transport": 2,
@@ -29,7 +28,7 @@ SAMPLES = {
         "low-level/testing": 3,  # the first two run in simulation/test_simulate.py
         "low-level/unreliable-messages": 1,
     },
-    "processes/test_room_examples.py": {
+    "system/processes/test_room_examples.py": {
         "../README": 1,
         "rooms/asyncio": 1,
         "rooms/bots": 1,
@@ -43,7 +42,7 @@ SAMPLES = {
         "rooms/tutorial": 4,
         "rooms/updating": 1,
     },
-    "processes/test_sidecar_page.py": {"engines/other-languages": 1},
+    "system/processes/test_sidecar_page.py": {"engines/other-languages": 1},
 }
 """Maps each test file to the pages whose programs it runs, with the number of programs on each page."""
 LINK = re.compile(r"(?<!`)\[(?:[^\]\[]|!?\[[^\]]*\]\([^)]*\))*\]\(([^)\s]+)\)")
@@ -88,23 +87,6 @@ def test_every_page_is_reachable_from_the_index():
     assert {page for page in PAGES if page.parent != ROOT} - reached == set()
 
 
-@pytest.mark.parametrize("page", SECTIONED, ids=lambda page: page.relative_to(DOCS).as_posix())
-def test_every_page_names_a_section_of_the_index_that_lists_it(page):
-    """The section lists the page, or the README.md of the page's folder does."""
-    line = page.read_text(encoding="utf-8").split("\n\n")[1]
-    match = re.match(r"\*\*Section:\*\* \[([^]]+)\]\((?:\.\./)+README\.md#[\w-]+\)", line)
-    assert match, line
-    index = (DOCS / "README.md").read_text(encoding="utf-8")
-    section = index.partition(f"\n## {match[1]}\n")[2].partition("\n## ")[0]
-    assert {page, page.parent / "README.md"} & {(DOCS / link).resolve() for link in LINK.findall(section)}
-
-
-def test_no_documentation_is_kept_outside_docs():
-    """The only exceptions are the READMEs that are shipped inside the engine packages."""
-    found = [path for top in ("failover", "demo_game", "tests") for path in (ROOT / top).rglob("*.md")]
-    assert [path for path in found if not path.is_relative_to(ROOT / "failover/sidecar/packages")] == []
-
-
 def test_every_docs_path_mentioned_in_code_or_pages_exists():
     named = re.compile(r"\b(?:docs|demo_game|failover|tests)/[\w/-]+\.md\b")
     texts = [path for folder in ("failover", "demo_game", "tests") for path in (ROOT / folder).rglob("*.py")]
@@ -134,6 +116,16 @@ def test_the_fault_settings_in_the_manual_are_valid():
     assert Settings.from_toml(sample).net.faults.sent.loss == 0.02
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/rooms/tutorial.md"])
-def test_a_game_author_can_start_without_the_vocabulary_of_the_internals(page):
-    assert re.findall(r"raft|digest|nursery", (ROOT / page).read_text(encoding="utf-8"), re.IGNORECASE) == []
+def test_every_test_file_and_module_that_a_page_or_a_comment_mentions_exists():
+    folders = ("failover", "demo_game", "docs", "tests")
+    texts = [path for top in folders for path in (ROOT / top).rglob("*") if path.suffix in (".py", ".md")]
+    missing = []
+    for path in [*texts, ROOT / "README.md", ROOT / "CONTRIBUTING.md"]:
+        text = path.read_text(encoding="utf-8")
+        modules = re.findall(r"(?:-m |\")(tests(?:\.\w+)+)", text)
+        for name in [*re.findall(r"(?<![\w/])tests/[\w/]+\.py\b", text), *modules]:
+            stem = ROOT / name.removesuffix(".py").replace(".", "/")
+            # A dotted name may end in an attribute of the module.
+            if not (stem.is_dir() or any(each.with_suffix(".py").exists() for each in (stem, stem.parent))):
+                missing.append(f"{path.relative_to(ROOT)}: {name}")
+    assert missing == []

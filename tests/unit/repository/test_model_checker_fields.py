@@ -6,10 +6,11 @@ from __future__ import annotations
 
 import pytest
 
-from tests.exploration.__main__ import explore
-from tests.exploration.support.models import MODELS
+from tests.simulation.model_checker.__main__ import explore
+from tests.simulation.model_checker.support.models import MODELS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("model", MODELS, ids=lambda model: model.name)
 def test_the_explorer_knows_every_field_of_the_core(model):
     _, found = explore(model, states_max=20)

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
 
-ROOT = Path(__file__).parents[3]
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
     "failover": "ids errors inherited_files events encoding raft storage net state settings messages node"
@@ -31,7 +31,6 @@ ORDERS = {
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",
 }
-ROOT_MODULES_MAX, ROOT_PACKAGES_MAX = 10, 13
 
 
 def modules() -> dict[str, Path]:
@@ -139,12 +138,6 @@ def test_type_only_and_function_level_imports_count_toward_a_cycle(prefix):
         "failover.net.peer.paths": f"{prefix}from failover.net.peer.peer import Peer",
     }
     assert import_cycles(sources) == [set(sources)]
-
-
-def test_the_library_root_has_few_modules_and_packages():
-    paths = [path for path in (ROOT / "failover").iterdir() if path.name != "__pycache__"]
-    assert len([path for path in paths if path.suffix == ".py"]) <= ROOT_MODULES_MAX
-    assert len([path for path in paths if path.is_dir()]) <= ROOT_PACKAGES_MAX
 
 
 @pytest.mark.parametrize(

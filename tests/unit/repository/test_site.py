@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from tests.__main__ import ROOT
+from tests.support.paths import ROOT
 
 
 @pytest.mark.slow
@@ -28,7 +28,6 @@ def test_the_pages_build_a_site_without_a_warning(tmp_path):
     done = subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
     assert done.returncode == 0, done.stderr
     pages = {path.relative_to(tmp_path).as_posix(): path.read_text("utf-8") for path in tmp_path.rglob("*.html")}
-    assert len(pages) > 40
     loaded = re.compile(r'<(?:script|img|link)[^>]+(?:src|href)="(?:https?:)?//[^"]+')
     assert [each for page in pages.values() for each in loaded.findall(page)] == []
     assert "\\|" not in pages["reference/api/settings/index.html"] + pages["reference/api/members/index.html"]

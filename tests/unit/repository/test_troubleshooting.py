@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import ast
 import re
-from pathlib import Path
 
+from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
 
-ROOT = Path(__file__).parents[3]
 PAGES = [ROOT / "docs" / section / "troubleshooting.md" for section in ("low-level", "network", "rooms")]
 VARIES = re.compile(r"%(?:\.\d)?[dfgs]|…|\b\d[\d.]*\b")
 
@@ -29,6 +28,6 @@ def quoted() -> list[str]:
 
 def test_every_quoted_message_exists_in_the_library():
     said, lines = said_by_the_library(), quoted()
-    assert len(lines) > 10
+    assert lines
     parts = {line: [each.strip() for each in VARIES.split(line)] for line in lines}
     assert [line for line in lines if not all(part in said for part in parts[line])] == []

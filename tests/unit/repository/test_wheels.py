@@ -6,7 +6,7 @@ import zipfile
 
 from hatchling.build import build_wheel
 
-from tests.__main__ import ROOT
+from tests.support.paths import ROOT
 
 DATA_FILES = (
     "failover/py.typed",

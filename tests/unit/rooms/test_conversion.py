@@ -408,6 +408,7 @@ def test_a_change_anywhere_in_the_annotation_changes_the_shape():
     assert Converter(Stats, "state").shape != Converter(Stats, "state", is_legacy=True).shape
 
 
+@pytest.mark.slow
 def test_the_shape_is_the_same_in_another_process():
     code = f"import runpy; print(runpy.run_path({__file__!r})['SHAPE'])"
     environment = os.environ | {"PYTHONHASHSEED": "7"}

@@ -3,22 +3,11 @@
 from __future__ import annotations
 
 import importlib.util
-import sys
-from pathlib import Path
 
 import pytest
 
 from failover.rooms import GameEvent, InvalidMove, LocalRoom
-from failover.testing import simulate
-
-EXAMPLES = Path(__file__).parents[3] / "docs" / "examples"
-
-
-def load_rules(example: str):
-    spec = importlib.util.spec_from_file_location(f"{example}_rules", EXAMPLES / example / "rules.py")
-    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+from tests.unit.rooms.support.examples import load_rules
 
 
 @pytest.fixture(scope="module")
@@ -143,24 +132,6 @@ def test_a_rematch_swaps_the_colors_and_the_score_follows_a_player_to_another_se
     assert (room.state.white, points(room)) == (1, [2, 0])
 
 
-@pytest.mark.slow
-def test_chess_survives_simulated_faults(chess_game):
-    def choose(room, rng):
-        room.send(chess_game.choose_color, rng.choice(["White", "Black"]))
-
-    def move(room, rng):
-        if room.seat is not None and rng.random() < 0.1:
-            room.send(rng.choice([chess_game.offer_draw, chess_game.decline_draw, chess_game.resign]))
-        elif room.view.turn == room.seat:
-            room.send(chess_game.play, rng.choice(list(room.view.board().legal_moves)).uci())
-
-    def check(match):
-        assert match.board().is_valid()
-        assert min(match.clocks) >= 0
-
-    assert simulate(chess_game, play=move, lobby=choose, check=check, seeds=range(1), seconds=20).runs == 1
-
-
 def test_a_coin_goes_to_the_first_claim_and_is_replaced(coins):
     room = LocalRoom(coins.Coins, ["Ada", "Ben"])
     coin = room.state.coins[3]
@@ -182,18 +153,3 @@ def test_a_late_joiner_can_win_the_round_and_the_next_round_starts_from_zero(coi
     room.start()
     room.advance(coins.ROUND_SECONDS)
     assert room.result == "A tie at 0!"
-
-
-@pytest.mark.slow
-def test_coins_survives_simulated_faults(coins):
-    def move(room, rng):
-        if room.seat is not None:
-            number, coin = rng.choice(list(room.view.coins.items()))
-            room.publish(coin.position)
-            room.send(coins.Coins.take, number)
-
-    def check(state):
-        assert len(state.coins) == coins.COINS
-        assert sum(state.scores.values()) <= 5 * (state.dropped - coins.COINS)
-
-    assert simulate(coins.Coins, play=move, check=check, seeds=range(1), seconds=20).runs == 1

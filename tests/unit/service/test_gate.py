@@ -9,7 +9,7 @@ from failover.http.member_api.auth import Auth
 from failover.http.member_api.log_stream import open_log
 from failover.http.member_api.router import api_site
 from failover.service.gate import Gate
-from tests.unit.support.http_client import TOKEN, WITH_TOKEN, Client
+from tests.support.http_client import TOKEN, WITH_TOKEN, Client
 
 
 async def test_a_waiting_machine_is_live_but_not_ready(nursery):

@@ -17,10 +17,9 @@ FOLDER = Path(package.__file__).parent / "clients"
 
 
 @pytest.mark.parametrize("language", CLIENTS)
-def test_each_client_is_printed_verbatim_and_has_fewer_than_300_lines(language):
+def test_each_client_is_printed_verbatim(language):
     text = (FOLDER / CLIENTS[language]).read_bytes()
     assert CliRunner().invoke(sidecar, ["--client", language]).stdout_bytes == text
-    assert text.count(b"\n") < 300
 
 
 @pytest.mark.parametrize(

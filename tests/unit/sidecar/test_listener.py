@@ -16,7 +16,6 @@ from failover.sidecar.connections import WebSocketConnection
 from failover.sidecar.game_watch import GRACE_S, GameWatch
 from failover.sidecar.listener import CONNECTIONS_MAX, HELLO_TIMEOUT_S, Listener
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
-from tests.unit.support.world import in_virtual_time
 
 TOKEN = "0123456789abcdef"
 
@@ -95,7 +94,7 @@ async def test_a_close_frame_is_answered(socket):
     assert isinstance(await socket.next(), CloseConnection)
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 @pytest.mark.parametrize("said", [b"", b"{", b'{"type": "hello", "token": "guessed-guessed"}\n' * 3])
 async def test_a_client_without_the_token_is_disconnected(nursery, said):
     mine, its = memory_stream_pair()
@@ -107,7 +106,7 @@ async def test_a_client_without_the_token_is_disconnected(nursery, said):
             pass
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_idle_http_connections_neither_lock_out_nor_displace_the_game(nursery):
     listener = Listener(TOKEN, on_connect, lambda: None)
 
@@ -188,7 +187,7 @@ async def test_a_close_that_arrives_together_with_hello_is_accepted(nursery):
         assert sidecar._watch.ending.is_set()
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_a_sidecar_at_a_terminal_exits_if_its_game_dies_before_connecting(nursery):
     is_running = True
     watch = GameWatch()

@@ -10,7 +10,7 @@ from failover import MalformedBytes
 from failover.machines.changes import MALFORMED, read_reply
 from failover.sidecar.json_text import encode, read_untrusted
 from failover.sidecar.machine import DIGEST, SidecarMachine, command
-from tests.unit.support.machine_driver import ANN, Log
+from tests.support.machine_driver import ANN, Log
 
 STEP = bytes.fromhex("1403616461") + b'{"step":1}'
 """A command as it is stored in the log: its kind, the length-prefixed tag, and the body."""

@@ -15,8 +15,8 @@ from failover.raft.messages import Entry
 from failover.state.deduplication import KEPT_BYTES_MAX, KEYS_MAX, IdempotencyTable, KeyStatus, digest_of
 from failover.state.log_records import RECORDS, AppCommand, Caller, IdempotencyKey, KeyedCommand
 from failover.state.replica import Replica
+from tests.support.tally import new_replica
 from tests.support.tiers import examples
-from tests.unit.support.tally import new_replica
 
 A, B, C = (MemberId(letter * 32) for letter in (b"a", b"b", b"c"))
 

@@ -40,6 +40,7 @@ def test_long_arrays_have_standard_cbor_headers():
         assert b"".join(framed(tables, b"", iter([])))[4:] == cbor2.dumps(tables)
 
 
+@pytest.mark.slow
 def test_large_tables_are_encoded_incrementally():
     """Ten members with 128 replies of 64 KiB each are the most that the client session table holds."""
     tables = [[[member, [[number, bytes(65_536)] for number in range(128)]] for member in range(10)]]

@@ -13,7 +13,7 @@ from failover.ids import LogIndex, MemberId
 from failover.state.log_records import MemberInfo
 from failover.state.replica import Replica
 from failover.state.snapshot_format import framed, unframed_untrusted
-from tests.unit.support.tally import Tally, new_replica
+from tests.support.tally import Tally, new_replica
 
 
 def tables_of(replica: Replica) -> list[Any]:

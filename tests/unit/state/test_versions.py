@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -36,27 +35,12 @@ from failover.state.log_records import (
 )
 from failover.state.replica import Replica
 from failover.state.snapshot_format import framed, unframed_untrusted
-from failover.state.state_machine import Context, WitnessMachine
-from tests.unit.support.tally import A, Tally, member, until
+from failover.state.state_machine import WitnessMachine
+from tests.support.tally import A
+from tests.unit.state.support.versioned_tally import Rules
 
 B, C = (MemberId(letter * 32) for letter in (b"b", b"c"))
 SECRETS = Secrets(1, bytes(32), bytes(32))
-
-
-class Rules(Tally):
-    """A state machine that supports a range of versions and records the version under which each command was
-    applied.
-    """
-
-    def __init__(self, oldest: int, newest: int) -> None:
-        super().__init__()
-        self.oldest_version, self.version = oldest, newest
-
-    def apply(self, command: bytes, context: Context) -> bytes:
-        return super().apply(b"%s by %d" % (command, context.version), context)
-
-    def migrate(self, version: int) -> None:
-        self.items.append(f"to {version}")
 
 
 class Log:
@@ -185,21 +169,6 @@ def test_an_older_feature_level_cannot_decode_newer_types() -> None:
     with pytest.raises(WrongVersion, match="update the game"):
         old.action(ACTIONS.encode(CloseInvite(b"i" * 16)))
     assert versions.kinds_of(FEATURE_LEVEL).action(ACTIONS.encode(CloseInvite(b"i"))) == CloseInvite(b"i")
-
-
-async def test_an_older_program_leaves_a_newer_storage_file_unchanged(tmp_path: Path) -> None:
-    path = tmp_path / "game.db"
-    async with member(Rules(1, 2), storage=path, found=True) as founder:
-        await founder.request(b"x")
-    before = path.read_bytes()
-    with pytest.raises(WrongVersion, match="uses rules version 2, but this program supports version 1"):
-        async with member(Rules(1, 1), storage=path):
-            pass
-    assert path.read_bytes() == before
-    async with member(machine := Rules(1, 3), storage=path) as again:
-        await until(lambda: again.status().version == 3)
-        await again.request(b"y")
-    assert machine.items == ["to 2", "x by 2", "to 3", "y by 3"]
 
 
 # --- upgrades ---

@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-import failover
 from failover.net.secrets import Secrets
 from failover.raft.membership import Membership
 from failover.state.log_records import ACTIONS, RECORDS, SystemCommand
@@ -21,7 +20,6 @@ from tests.unit.storage.programs.make_golden import (
     FILE,
     PLACE,
     SAYS,
-    Sayings,
     golden_log,
     read_contents,
     says,
@@ -81,15 +79,6 @@ def test_the_golden_file_can_be_inspected(golden):
         1_700_000_000_123,
     )
     assert found.place == "elsewhere" and set(found.notes) == {"cluster", "port", "ticket", "met"}
-
-
-async def test_a_member_resumes_from_the_golden_file(golden):
-    """The member is one of two voters and runs alone, so it loads its state but cannot become host."""
-    async with failover.open_member(Sayings(), storage=golden, bind="127.0.0.1") as member:
-        status = member.status()
-        assert (status.last_log_index, status.snapshot_index, status.term) == (23, 17, 7)
-        assert [info.name for info in status.members] == ["Bob", "Ada"] and member.state == 3
-        assert not member.is_host
 
 
 def test_the_comparison_includes_every_field_by_name():

@@ -249,6 +249,7 @@ def test_mutations_often_but_not_always_break_linearizability():
     assert 50 < wrong < 190
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("with_places", [True, *slow(False)])
 @pytest.mark.parametrize("model", [REGISTER, COUNTER, MAP], ids=["register", "counter", "map"])
 def test_thousands_of_operations_are_checked_in_few_steps(model, with_places):

@@ -1,4 +1,4 @@
-"""The errors of `demo-game party`. `tests/ui/test_party.py` plays the game."""
+"""The errors of `demo-game party`. `tests/system/ui/test_party.py` plays the game."""
 
 from __future__ import annotations
 

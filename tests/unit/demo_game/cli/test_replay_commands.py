@@ -30,7 +30,7 @@ from demo_game.table.commands import (
 from demo_game.table.commands import Option as Opt
 from demo_game.table.table import Line, LineKind, Phase, Table
 from demo_game.terminal import replay_player as showing
-from tests.ui.support.replays import RecordedTable
+from tests.unit.demo_game.support.replays import RecordedTable
 
 MEMBERS = (b"a" * 32, b"b" * 32)
 

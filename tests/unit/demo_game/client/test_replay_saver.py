@@ -3,7 +3,7 @@
 from demo_game.client.replay_saver import ReplaySaver
 from demo_game.replay.replay import load_untrusted
 from demo_game.table.table import Table
-from tests.ui.support.replays import short_game
+from tests.unit.demo_game.support.replays import short_game
 
 
 def test_a_finished_game_is_saved_even_if_its_recording_is_replaced_at_once(tmp_path):

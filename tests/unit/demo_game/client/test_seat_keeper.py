@@ -37,6 +37,7 @@ from demo_game.table.commands import (
 )
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
+from tests.support.waiting import until
 
 MEMBERS = [bytes([n]) * 32 for n in range(1, 5)]
 
@@ -175,8 +176,7 @@ async def _play_later(number: int, member: Member, player: Player, journal: Jour
 
 async def _set(cluster: Cluster, option: Option, value: int) -> None:
     """Wait until the first player has a seat, and then set an option as that player."""
-    while not cluster.table.seats:  # noqa: ASYNC110
-        await trio.sleep(0.01)
+    await until(lambda: cluster.table.seats)
     await Member(cluster, cluster.table.seats[0].member).request(encode_order(Order(SetOption(option, value))))
 
 
@@ -210,13 +210,13 @@ async def test_no_acknowledged_request_is_lost_or_applied_twice(autojump_clock: 
     assert verdict.commands > 60
 
 
+@pytest.mark.slow
 async def test_bot_takes_over_for_a_disconnected_player(autojump_clock: trio.testing.MockClock) -> None:
     cluster = Cluster()
     async with trio.open_nursery() as nursery:
         await _two_players(cluster, nursery)
         nursery.start_soon(cluster.tenure, MEMBERS[0], 1e9, Pace(bot_delay_ms=100))
-        while cluster.table.phase is not Phase.PLAY:  # noqa: ASYNC110
-            await trio.sleep(0.1)
+        await until(lambda: cluster.table.phase is Phase.PLAY)
         nursery.cancel_scope.cancel()
     cluster.present = frozenset({MEMBERS[0]})  # the players' tasks have stopped too
     turn = cluster.table.turn
@@ -273,6 +273,7 @@ async def test_bots_wait_while_a_solo_game_is_paused(autojump_clock: trio.testin
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_automatic", [False, True])
 async def test_a_spectator_takes_a_freed_seat_but_not_after_a_kick(autojump_clock, nursery, is_automatic) -> None:
     cluster, notices = Cluster(), []

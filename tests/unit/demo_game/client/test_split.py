@@ -19,8 +19,8 @@ from demo_game.table.table import Phase, Table
 from demo_game.window.screens.board import Board
 from demo_game.window.screens.host_banner import choose_banner
 from demo_game.window.screens.lobby import Lobby
-from tests.ui.support.scenes import member_id, met, played, table_of
 from tests.unit.demo_game.support.desk import Desk
+from tests.unit.demo_game.support.scenes import member_id, met, played, table_of
 
 OTHER = met(1, "Ben").generation
 SUPERSEDED = failover.Stopped(failover.Superseded("moving"))

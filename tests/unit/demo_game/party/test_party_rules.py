@@ -7,7 +7,6 @@ import pytest
 from demo_game.party.prompts import BOT_ANSWERS, PROMPTS
 from demo_game.party.rules import ANSWER_MAX, ROUNDS, SECONDS, Entry, SillyQuestions, normalized
 from failover.rooms import GameEvent, InvalidMove, LocalRoom
-from failover.testing import simulate
 
 NAMES = ["Ada", "Ben", "Cyn"]
 
@@ -145,14 +144,3 @@ def test_an_empty_or_long_answer_is_rejected(room, text):
 def test_there_are_enough_questions_and_answers_for_bots():
     assert len(set(PROMPTS)) == len(PROMPTS) >= 30
     assert len({normalized(text) for text in BOT_ANSWERS}) > SillyQuestions.max_players
-
-
-def test_the_game_survives_simulated_faults():
-    points = []
-
-    def check(match):
-        points.extend(match.scores.values())
-        assert all(match.answers.get(voter) != text for voter, text in match.votes.items())
-
-    simulate(SillyQuestions, check=check, seeds=range(1), seconds=20)
-    assert any(points)

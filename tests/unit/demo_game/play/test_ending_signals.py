@@ -38,6 +38,6 @@ os._exit(42)
 """
 
 
-@pytest.mark.skipif(sys.platform != "win32", reason="other systems send SIGHUP")
+@pytest.mark.only_on("win32", reason="other systems send SIGHUP")
 def test_closing_the_windows_console_leaves_time_for_a_clean_shutdown():
     assert subprocess.run([sys.executable, "-c", CLOSED_CONSOLE], timeout=DEADLINE_S, check=False).returncode == 42

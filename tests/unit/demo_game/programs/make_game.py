@@ -30,7 +30,7 @@ from demo_game.table.commands import (
 )
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
-from tests.ui.support.replays import RecordedTable
+from tests.unit.demo_game.support.replays import RecordedTable
 
 PEOPLE = tuple(bytes([number]) * 32 for number in (1, 2, 3))
 NAMES = ("Ada", "Björn", "Chloé")

@@ -52,7 +52,7 @@ from demo_game.table.machine import digest_of
 from demo_game.table.plausibility import validation_error
 from demo_game.table.table import Phase, Table
 from tests.support.tiers import long
-from tests.ui.support.replays import RecordedTable
+from tests.unit.demo_game.support.replays import RecordedTable
 
 MEMBERS = tuple(bytes([number]) * 32 for number in range(1, 4))
 

@@ -18,6 +18,7 @@ def test_attack_odds_match_an_enumeration_of_all_rolls() -> None:
         assert chance(a, d) == wins * 10_000 // len(throws)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("skill", Skill)
 def test_bot_moves_are_deterministic_and_legal(skill: Skill) -> None:
     for number in range(30):
@@ -50,6 +51,7 @@ def test_no_seat_is_far_above_its_fair_share(players: int, size: land.Size) -> N
     assert max(tally.share(seat) for seat in range(players)) < 1.85  # 1.6 plus sampling noise for 100 games
 
 
+@pytest.mark.slow
 def test_without_compensation_the_first_seat_wins_most_games() -> None:
     tally = balance.measure(60, SMALL, [Skill.MEDIUM] * 2, extra=0)
     assert tally.by_seat[0] > 36

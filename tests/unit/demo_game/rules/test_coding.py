@@ -133,6 +133,7 @@ def test_command_type_bytes_never_change() -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", commands(), ids=lambda kind: kind.__name__)
 def test_every_command_round_trips(kind: type[Command]) -> None:
     @given(st.integers(0, 255), st.integers(0, 2**64 - 1))

@@ -18,6 +18,7 @@ def reached(land: Land) -> set[int]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", SIZES, ids=lambda size: size.name)
 def test_every_map_is_connected_and_has_territories_of_similar_size(size: Size) -> None:
     for number in range(20):

@@ -143,6 +143,7 @@ def test_every_random_command_keeps_the_invariants_and_members_agree(seed: int) 
     assert one.digest() == other.digest() and one.view() == other.view()
 
 
+@pytest.mark.slow
 def test_the_random_commands_reach_every_part_of_a_game() -> None:
     seen: set[object] = set()
     for seed in range(8):
@@ -165,6 +166,7 @@ def test_refused_garbage_does_not_change_the_state(data: bytes, sender: bytes | 
         assert machine.digest() == before
 
 
+@pytest.mark.slow
 def test_damaged_orders_never_raise_in_the_middle_of_a_game(room: Any) -> None:
     room.deal(4)
     machine = Hexhold()

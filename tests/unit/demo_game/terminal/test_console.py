@@ -9,17 +9,15 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 from rich.console import Console
 
 import failover
-from demo_game.cli import main
 from demo_game.rules.bots import Skill
 from demo_game.table.commands import AddBot, Attack, Chat, EndTurn, Kick, Option, RemoveBot, SetOption
 from demo_game.table.table import Table
 from demo_game.terminal import console
 from demo_game.terminal.typed_commands import parse_command
-from tests.ui.support.scenes import member_id, played, table_of
+from tests.unit.demo_game.support.scenes import member_id, played, table_of
 
 TABLE = table_of(3, 3, bots=1)
 
@@ -127,16 +125,6 @@ def test_the_turn_timer_counts_down_without_erasing_the_typed_line(monkeypatch):
     assert " 30 s " in session.type()
     session.client.used, clock.perf_counter = 17_000, lambda: 2.0
     assert re.fullmatch(r"\x1b7\x1b\[H[^\n]* 28 s [^\n]*\x1b8", session.type())
-
-
-@pytest.mark.slow
-def test_a_solo_game_shows_and_uses_its_own_options(tmp_path):
-    options = ("--terminal", "--turn", "20", "--map", "small", "--bind", "127.0.0.1", "--data", str(tmp_path))
-    result = CliRunner().invoke(main, ["solo", *options], input=b"\xef\xbb\xbfhelp\r\n\xff\nquit\n")
-    assert result.exit_code == 0 and re.search(r"Your turn +(19|20) s", result.output)
-    assert (
-        "45 s" not in result.output and "Commands: ready" in result.output and "Unknown command" in result.output
-    )
 
 
 class Unreadable(io.StringIO):

@@ -16,7 +16,7 @@ from demo_game.table.table import Standing, Table
 from demo_game.window.screens import advice
 from demo_game.window.screens.advice import HAS_ATTACKED, HAS_ENDED
 from demo_game.window.screens.recent_changes import OTHERS_DICE_S, OWN_DICE_S, RecentChanges
-from tests.ui.support.scenes import table_of, with_turn_of
+from tests.unit.demo_game.support.scenes import table_of, with_turn_of
 
 
 @pytest.fixture

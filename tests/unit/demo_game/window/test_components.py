@@ -30,7 +30,7 @@ from demo_game.window.drawing.text_order import displayed
 from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import QUEUED_MAX, AttackAnimation
 from demo_game.window.screens.host_banner import BANNER_S, choose_banner
-from tests.ui.support.scenes import member_id, status_of, table_of, with_turn_of
+from tests.unit.demo_game.support.scenes import member_id, status_of, table_of, with_turn_of
 
 
 def measure(text: str, size: float, bold: bool) -> float:

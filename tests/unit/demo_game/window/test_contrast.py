@@ -11,8 +11,8 @@ from demo_game.client.config import SessionConfig
 from demo_game.window.data.saved import Saved, Settings
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.game import OVERLAY_LAYERS, Game, Services
-from tests.ui.support.contrast import contrast, contrasts
-from tests.ui.support.scenes import shots
+from tests.unit.demo_game.support.contrast import contrast, contrasts
+from tests.unit.demo_game.support.scenes import shots
 
 LEAST = 4.5
 
@@ -22,6 +22,7 @@ def test_contrast_ratio_matches_wcag_reference_values() -> None:
     assert contrast((118, 118, 118), (255, 255, 255)) == pytest.approx(4.54, abs=0.01)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("show", [pytest.param(show, id=name) for name, show in shots()])
 def test_all_text_has_enough_contrast(show: Callable[[Game], None], tmp_path: Path) -> None:
     services = Services(

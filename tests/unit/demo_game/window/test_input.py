@@ -24,9 +24,9 @@ from demo_game.window.screens.menu import Menu
 from demo_game.window.screens.overlays import ContinueAloneCard
 from demo_game.window.screens.playback import Playback
 from demo_game.window.screens.results import INPUT_DELAY_S, Results
-from tests.ui.support.replays import short_game
-from tests.ui.support.scenes import Played, played, table_of, with_turn_of
 from tests.unit.demo_game.support.desk import Desk
+from tests.unit.demo_game.support.replays import short_game
+from tests.unit.demo_game.support.scenes import Played, played, table_of, with_turn_of
 
 
 @pytest.fixture

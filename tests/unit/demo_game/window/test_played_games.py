@@ -14,8 +14,8 @@ from demo_game.table.table import Phase, Standing, Table
 from demo_game.window.data import played_games
 from demo_game.window.data.played_games import PlayedGame, PlayedGames, statistics
 from demo_game.window.data.saved import Saved
-from tests.ui.support.replays import short_game
-from tests.ui.support.scenes import table_of
+from tests.unit.demo_game.support.replays import short_game
+from tests.unit.demo_game.support.scenes import table_of
 
 
 @pytest.fixture

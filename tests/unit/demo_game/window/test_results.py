@@ -12,8 +12,8 @@ from demo_game.table.ranking import ranked
 from demo_game.table.table import Phase, Table
 from demo_game.window.screens.reasons import best_moment, luck, reasons
 from demo_game.window.screens.results import ordinal
-from tests.ui.support.replays import short_game
-from tests.ui.support.scenes import table_of
+from tests.unit.demo_game.support.replays import short_game
+from tests.unit.demo_game.support.scenes import table_of
 
 
 @pytest.fixture

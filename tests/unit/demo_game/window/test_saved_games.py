@@ -9,18 +9,16 @@ from typing import Any
 import pytest
 
 import failover
-from demo_game.client.client import Client
 from demo_game.client.config import SessionConfig
-from demo_game.play.home_folder import STORAGE, has_game, latest_game
+from demo_game.play.home_folder import STORAGE, latest_game
 from demo_game.table.table import Table
 from demo_game.window import start
 from demo_game.window.data.saved import Saved
 from demo_game.window.screens.menu import Menu
 from demo_game.window.screens.opening import OpeningScreen
 from demo_game.window.screens.running_games import RunningGames
-from tests.support.waiting import wait_for
-from tests.ui.support.scenes import Played
 from tests.unit.demo_game.support.desk import Desk
+from tests.unit.demo_game.support.scenes import Played
 
 
 @pytest.fixture
@@ -73,13 +71,6 @@ def test_saved_games_dialog_lists_all_games_and_can_remove_one(desk: Desk) -> No
     assert isinstance(desk.game.top, RunningGames)
     desk.press("forget 5")
     assert [game.words for game in desk.game.saved.games()] == [f"round {k}" for k in (5, 4, 3, 2, 1)]
-
-
-def test_failed_join_leaves_no_game_in_the_folder(tmp_path: Path) -> None:
-    folder = tmp_path / "data"
-    for ticket in ("failover1-mistyped", None):  # None resumes a join that an earlier run started
-        client = Client(SessionConfig("Ada", folder, ticket=ticket, bind="127.0.0.1"), lambda: None)
-        assert wait_for(lambda: client.error, "the error") and not has_game(folder)  # noqa: B023 - called at once
 
 
 def test_data_folder_is_reused_until_it_contains_a_game(tmp_path: Path) -> None:

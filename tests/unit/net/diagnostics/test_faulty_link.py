@@ -154,7 +154,7 @@ def near(times, wanted):
     assert times == pytest.approx(wanted, abs=1e-6)
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_sent_and_received_datagrams_are_delayed():
     wire, transport = open_faulty(sent=Faults(delay_s=0.1), received=Faults(delay_s=0.3))
     found, began = [], trio.current_time()
@@ -171,7 +171,7 @@ async def test_sent_and_received_datagrams_are_delayed():
     near([at - began for at, _ in found], [1.3])
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_delayed_datagrams_are_sent_on_time_while_the_reader_is_blocked():
     wire, transport = open_faulty(sent=Faults(delay_s=5.0, jitter_s=4.0))
     began = trio.current_time()
@@ -187,7 +187,7 @@ async def test_delayed_datagrams_are_sent_on_time_while_the_reader_is_blocked():
     assert late == sorted(late) and sorted(data for _, data in wire.sent) != [data for _, data in wire.sent]
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_a_direction_without_faults_adds_no_delay():
     wire, transport = open_faulty(received=Faults(loss=1.0))
     transport.send(b"a", THERE)
@@ -198,7 +198,7 @@ async def test_a_direction_without_faults_adds_no_delay():
     assert dict(transport.counters) == {"faults: lost on demand": 200, "socket: send EPERM": 2}
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_closing_flushes_delayed_datagrams():
     wire, transport = open_faulty(sent=Faults(delay_s=1.0))
     transport.send(b"farewell", THERE)
@@ -225,7 +225,7 @@ async def exchange(count, step_s, **faults):
     return [[at - began - int(data) * step_s for at, data in datagrams] for datagrams in (wire.sent, found)]
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_a_stall_holds_both_directions_at_once_and_releases_them_in_order():
     sent, received = await exchange(300, 0.05, stall_s=0.5, stall_every_s=3)
     near(sent, received)
@@ -233,7 +233,7 @@ async def test_a_stall_holds_both_directions_at_once_and_releases_them_in_order(
     assert statistics.median(sent) == pytest.approx(0, abs=1e-6)
 
 
-@pytest.mark.trio(run=in_virtual_time)
+@pytest.mark.virtual_time
 async def test_a_profile_applies_in_addition_to_the_other_faults():
     sent, received = await exchange(600, 0.02, profile="CROWDED", sent=Faults(delay_s=1.0))
     assert len(sent) + len(received) < 1200

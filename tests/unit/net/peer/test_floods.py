@@ -1,6 +1,6 @@
 """A member restarts while holders of a leaked ticket send 5,000 initiations a second, in virtual time.
 
-tests/processes/test_floods.py floods real processes.
+tests/system/processes/test_floods.py floods real processes.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A member cannot be used for reflection attacks: it sends little to an address that has not been validated.
 
-These cases were found by fuzzing or while writing the fuzzer. The inputs are in `tests/fuzz/data`.
+These cases were found by fuzzing or while writing the fuzzer. The inputs are in `tests/simulation/fuzz/data`.
 """
 
 from __future__ import annotations

@@ -13,8 +13,8 @@ import trio
 
 from failover.net.addresses import Address
 from failover.net.port_mapping.mapper import CLOCK_POLL_S, LEASE_S, RENEW_S, RETRY_MAX_S, UNMAP_S, PortMapper
+from tests.support.waiting import until
 from tests.unit.net.support.fake_router import LOCAL_IP, PROTOCOLS, PUBLIC_IP, FakeRouter
-from tests.unit.support.world import until
 
 pytestmark = pytest.mark.virtual_time
 each_protocol = pytest.mark.parametrize("protocol", PROTOCOLS)

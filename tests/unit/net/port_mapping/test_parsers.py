@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from failover.errors import MalformedBytes
 from failover.net.port_mapping import gateway, pcp, upnp
-from tests.fuzz.targets.router_replies import NONCE, PARSERS, PCP_MAP, PMP_MAP, parse_description
+from tests.simulation.fuzz.targets.router_replies import NONCE, PARSERS, PCP_MAP, PMP_MAP, parse_description
 from tests.unit.net.support.fake_router import ROUTER_IP, description, search_response
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 import pytest
 
@@ -15,6 +14,7 @@ from failover.net.relay import names, protocol
 from failover.net.relay.protocol import Operation
 from failover.net.relay.quotas import Limits
 from failover.net.relay.server import COOKIE_S, IDLE_S, STARTING_S, SWEEP_INTERVAL_S
+from tests.support.paths import ROOT
 from tests.unit.net.support.relay_world import RELAY, RelayWorld
 
 VICTIM = Address("11.9.9.9", 5000)
@@ -312,7 +312,7 @@ def test_an_invalid_relay_name_is_refused_without_revealing_its_key(typed):
 
 
 def test_the_protocol_page_lists_the_real_types_sizes_and_operations():
-    page = (Path(__file__).parents[4] / "docs" / "internals" / "relay-protocol.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "internals" / "relay-protocol.md").read_text(encoding="utf-8")
     listed = {name: int(number) for number, name in re.findall(r"^\| (\d+) ([A-Z_]+) \|", page, re.M)}
     types = {name: number for name, number in listed.items() if name not in Operation.__members__}
     assert {name: listed[name] for name in Operation.__members__} == Operation.__members__

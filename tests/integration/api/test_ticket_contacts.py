@@ -1,0 +1,61 @@
+"""Tests that tickets name the members that are present, at their current addresses."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+import trio
+
+from failover.net.host_names import parse_claimed
+from failover.net.tickets import Contact, Ticket
+from tests.support.tiers import long
+from tests.support.world import move
+
+
+@pytest.mark.parametrize("inviter", [4, *long(0)], ids=["follower", "host"])
+async def test_a_ticket_names_present_members_and_outlives_its_inviter(world, inviter):
+    players = await world.cluster(7)
+    for early_guest in players[1:4]:
+        await early_guest.close()
+    await trio.sleep(4)
+    ticket = await players[inviter].member.invite()
+    present = {each.member.id for each in (players[0], *players[4:])}
+    assert {contact.member for contact in Ticket.parse(ticket).contacts} == present
+    await players[inviter].close()
+    await world.open(ticket=ticket)
+
+
+async def test_a_ticket_has_the_address_that_the_inviter_has_just_moved_to(world):
+    ada = await world.open(create=True)
+    await ada.member.invite()
+    move(world, ada, "10.0.5.5")
+    await world.open(ticket=await ada.member.invite())
+
+
+@pytest.mark.usefixtures("lan")
+async def test_a_joiner_uses_the_address_that_answered_its_code(world):
+    ada = await world.open(create=True)
+    code = await ada.member.short_code()
+    move(world, ada, "10.0.9.1")  # the address of every socket on the in-memory LAN
+    await world.open(ticket=code)
+
+
+@pytest.mark.parametrize(
+    ("known", "answered", "expected"),
+    [
+        (["8.8.8.8:9", "10.0.0.1:7"], "10.1.1.1", ["10.1.1.1:7", "8.8.8.8:9", "10.0.0.1:7"]),
+        (
+            [f"10.0.0.{n}:7" for n in (1, 2, 3, 4)],
+            "10.1.1.1",
+            ["10.1.1.1:7", *(f"10.0.0.{n}:7" for n in (1, 2, 3))],
+        ),
+        (["10.0.0.1:7"], "10.0.0.1", ["10.0.0.1:7"]),
+        (["10.0.0.1:7"], "127.0.0.1", ["10.0.0.1:7"]),
+    ],
+)
+async def test_the_answering_address_is_added_with_the_lan_port(world, known, answered, expected):
+    ada = await world.open(create=True)
+    contact = Contact(ada.member.id, tuple(map(parse_claimed, known)))
+    ticket = replace(Ticket.parse(await ada.member.invite()), contacts=(contact,))
+    assert list(map(str, ticket.with_issuer_at(answered).contacts[0].addresses)) == expected

@@ -1,0 +1,129 @@
+"""`Game.actions` gives a game a random bot and simulated players."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal
+
+import pytest
+import trio
+
+from failover import UsageError
+from failover.rooms import Game, InvalidMove, action, move
+from failover.rooms.actions import match_offers
+from failover.rooms.local import LocalRoom
+from failover.testing import simulate
+
+
+@dataclass
+class Card:
+    rank: int
+
+
+class Nim(Game[dict]):
+    id = "org.example.nim"
+
+    def setup(self, ctx):
+        return {"stones": 9, "turn": 0}
+
+    def actions(self, state, player):
+        if player.seat == state["turn"]:
+            yield action(Nim.take, count=range(1, min(3, state["stones"]) + 1))
+
+    @move
+    def take(self, state, ctx, count: int, mood: Literal["calm", "smug"], remark: str, is_loud: bool = False):
+        if ctx.player.seat != state["turn"]:
+            raise InvalidMove("It is not your turn.")
+        assert 1 <= count <= 3 and remark and not is_loud
+        state["stones"] -= count
+        state["turn"] = (state["turn"] + 1) % len(ctx.players)
+        if state["stones"] <= 0:
+            ctx.end(ctx.player.name)
+
+    @move
+    def show(self, state, ctx, card: Card):
+        pass
+
+
+def offers(game):
+    room = LocalRoom(game, ["Ada", "Ben"])
+    return match_offers(room._schema, room._room, room.players[0])
+
+
+def test_the_player_supplies_the_omitted_arguments_that_have_no_default():
+    (offer,) = offers(Nim)
+    assert offer.arguments == {"is_loud": False}
+    assert [(each.name, each.kind, list(each.values)) for each in offer.inputs] == [
+        ("count", "integer", [1, 2, 3]),
+        ("mood", "choice", ["calm", "smug"]),
+        ("remark", "text", []),
+    ]
+
+
+def test_without_actions_every_move_that_can_be_typed_is_offered():
+    class Plain(Nim):
+        actions = Game.actions
+
+    assert [(each.move.name, len(each.inputs)) for each in offers(Plain)] == [("take", 4)]
+
+
+@pytest.mark.parametrize(
+    ("returned", "words"),
+    [
+        ([action(Nim.show)], "must pass a value for show: card, because a player cannot type one"),
+        ([action(Nim.show, 7)], "show: card must be a Card, got 7"),
+        ([action(Nim.take, stones=1)], "wrong arguments for take"),
+        ([action(Nim.take, range(0))], "empty range for take: count"),
+        ([action(Nim.setup)], "setup is not a move"),
+        ([Nim.take], r"must return a list of action\(...\) values, but one is a function"),
+    ],
+)
+def test_a_wrong_action_is_explained(returned, words):
+    with pytest.raises(UsageError, match=words):
+        offers(type("Wrong", (Nim,), {"actions": lambda self, state, player: returned}))
+
+
+async def test_bots_play_a_match_by_themselves(party):
+    class Watched(Nim):
+        max_spectators = 1
+
+    ada = await party.open(Watched, "Ada", plays=False)
+    for name in ("Left", "Right"):
+        ada.room.add_bot(name)
+    await ada.room.start()
+    await ada.until(lambda room: room.result in ("Left", "Right"))
+    assert ada.room.view["stones"] == 0
+
+
+def test_simulate_needs_no_play_function():
+    assert simulate(Nim, seeds=[1], seconds=20).matches > 1
+
+
+def test_a_game_whose_own_attributes_are_named_like_the_type_declarations_still_runs():
+    class Weather(Nim):
+        event_type, lobby_type, live_type = "storm", "casual", 3
+
+    room = LocalRoom(Weather, ["Ada", "Ben"])
+    assert (room.phase, room.lobby) == ("playing", None)
+
+
+class Older(Nim):
+    """A game from before `Game.actions`, which has a helper with that name."""
+
+    def actions(self, state, seat):
+        return ["take", "wait"][seat]
+
+
+def test_a_game_whose_own_helper_is_named_actions_can_still_be_simulated():
+    with pytest.warns(UserWarning, match="make no moves, because Older.actions raised TypeError"):
+        assert simulate(Older, seeds=[1], seconds=10).matches == 1
+
+
+async def test_such_a_helper_causes_one_warning_in_a_match_with_a_bot(party, caplog):
+    ada = await party.open(Older, "Ada")
+    ada.room.add_bot()
+    await ada.room.start()
+    await trio.sleep(10)
+    assert [(each.levelname, each.message[:22]) for each in caplog.records] == [
+        ("WARNING", "the bots make no moves")
+    ]

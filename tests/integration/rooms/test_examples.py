@@ -1,0 +1,52 @@
+"""The example games in whole rooms."""
+
+from __future__ import annotations
+
+import importlib.util
+
+import pytest
+
+from failover.testing import simulate
+from tests.unit.rooms.support.examples import load_rules
+
+
+@pytest.fixture(scope="module")
+def chess_game(require):
+    require(importlib.util.find_spec("chess") is not None, "needs python-chess")
+    return load_rules("chess").Chess
+
+
+@pytest.fixture(scope="module")
+def coins():
+    return load_rules("coins")
+
+
+def test_chess_survives_simulated_faults(chess_game):
+    def choose(room, rng):
+        room.send(chess_game.choose_color, rng.choice(["White", "Black"]))
+
+    def move(room, rng):
+        if room.seat is not None and rng.random() < 0.1:
+            room.send(rng.choice([chess_game.offer_draw, chess_game.decline_draw, chess_game.resign]))
+        elif room.view.turn == room.seat:
+            room.send(chess_game.play, rng.choice(list(room.view.board().legal_moves)).uci())
+
+    def check(match):
+        assert match.board().is_valid()
+        assert min(match.clocks) >= 0
+
+    assert simulate(chess_game, play=move, lobby=choose, check=check, seeds=range(1), seconds=20).runs == 1
+
+
+def test_coins_survives_simulated_faults(coins):
+    def move(room, rng):
+        if room.seat is not None:
+            number, coin = rng.choice(list(room.view.coins.items()))
+            room.publish(coin.position)
+            room.send(coins.Coins.take, number)
+
+    def check(state):
+        assert len(state.coins) == coins.COINS
+        assert sum(state.scores.values()) <= 5 * (state.dropped - coins.COINS)
+
+    assert simulate(coins.Coins, play=move, check=check, seeds=range(1), seconds=20).runs == 1

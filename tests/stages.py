@@ -1,0 +1,96 @@
+"""Defines what each tier of `python -m tests` runs.
+
+A tier is a sequence of stages. Tests in real time never share a stage with CPU-bound work, because a member that
+gets no CPU time for 0.8 s is considered to have failed.
+"""
+
+from __future__ import annotations
+
+import os
+
+Command = tuple[str, ...]
+"""A Python module and its arguments."""
+Stage = tuple[Command, ...]
+"""Commands that run at the same time. The first prints as it goes, the others when they finish."""
+Tier = tuple[Stage, ...]
+
+CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+WORKERS = f"--numprocesses={CORES}"
+IN_PARALLEL = (WORKERS, "--dist=loadgroup", "--durations=10")
+
+LINT: Stage = (("ruff", "check", "."), ("ruff", "format", "--check", "."))
+TYPES = ("mypy",)
+DETERMINISTIC_FOLDERS = ("tests/unit", "tests/integration", "tests/simulation")
+
+SCENARIOS = (
+    # The guarantees of docs/reference/guarantees.md. 1: at most one host.
+    "api/test_hosting.py::test_a_disconnected_host_stops_before_the_next_host_starts",
+    # 2: committed commands are never lost, even when two generations meet.
+    "api/test_restarts.py::test_all_members_close_and_restart_at_once",
+    "api/test_consent.py::test_rejoin_gives_up_only_the_copy_of_the_caller",
+    # 3: no request is applied twice.
+    "api/test_requests.py::test_requests_are_applied_once_despite_lost_and_duplicated_datagrams",
+    # 4: total order, and an event if the states differ.
+    "rooms/test_room.py::test_moves_stay_in_order_and_apply_once_across_a_crash_on_a_lossy_network",
+    "api/test_divergence.py::test_a_diverged_follower_and_the_host_both_emit_state_diverged",
+    # 5: access by invitation only.
+    "api/test_life_cycle.py::test_a_single_use_invite_admits_one_member",
+    "api/test_life_cycle.py::test_a_removed_member_is_notified_and_cannot_return",
+    # 6: bounded resources. The log is compacted even while a member is absent.
+    "api/test_restarts.py::test_a_long_absent_member_catches_up_from_a_snapshot",
+    "api/test_hosting.py::test_a_host_with_a_full_backlog_is_overloaded_and_stays_the_host",
+    # 7: no commits without a quorum.
+    "api/test_quorum.py::test_every_member_reports_a_lost_quorum_within_two_promises",
+    "api/test_requests.py::test_a_request_without_a_host_ends_with_outcome_unknown",
+    # Compatibility.
+    "rooms/test_updates.py::test_a_room_from_a_released_version_gains_a_new_field",
+)
+"""The integration tests that the quick tier includes."""
+CHEAP = ("-m", "not slow and not long", "--hypothesis-profile=quick")
+QUICK_TESTS = (
+    "pytest",
+    *CHEAP,
+    WORKERS,
+    "--dist=worksteal",
+    "tests/unit",
+    *(f"tests/integration/{scenario}" for scenario in SCENARIOS),
+)
+HOST_KILL = ("pytest", "tests/system/portable/test_host_kill.py")
+
+LOWEST = ("tests.tools.lowest",)
+NEWEST = ("tests.tools.newest", "--python", "3.15")
+WINE = ("tests.tools.wine", "--short")
+PACKAGES = ("tests.system.shipping",)
+
+QUICK: Tier = (LINT, (QUICK_TESTS, TYPES), (HOST_KILL,))
+PORTABLE: Tier = (
+    (("pytest", "tests/unit", "tests/integration", *IN_PARALLEL),),
+    (("pytest", "tests/system/portable", *IN_PARALLEL),),
+)
+REAL_TIME: Tier = ((("pytest", "tests/system", *IN_PARALLEL),),)
+ALL: Tier = (
+    LINT,
+    (
+        ("pytest", *DETERMINISTIC_FOLDERS, *IN_PARALLEL),
+        TYPES,
+        (*WINE, "--only=tests"),
+        (*LOWEST, "--only=tests"),
+        (*NEWEST, "--only=tests"),
+        (*PACKAGES, "--build"),
+    ),
+    *REAL_TIME,
+    # These play real games in the environments that were built above, two at a time.
+    ((*PACKAGES, "--short", "--no-build"), (*WINE, "--only=showcase")),
+    ((*LOWEST, "--only=showcase"), (*NEWEST, "--only=showcase")),
+)
+LONG: Tier = (
+    (("pytest", "-m", "long", *DETERMINISTIC_FOLDERS, *IN_PARALLEL),),
+    (("pytest", "-m", "long", "tests/system", *IN_PARALLEL),),
+    (("tests.tools.newest", "--unlocked"),),
+)
+# The simulators are left out: their planted bugs reach branches that correct code never takes.
+COVERAGE: Tier = (
+    (("pytest", "tests/unit", "tests/integration", "--cov", "--cov-report=", *IN_PARALLEL),),
+    (("pytest", "tests/system/portable", "--cov", "--cov-append", "--cov-report=", *IN_PARALLEL),),
+    (("coverage", "report"), ("coverage", "html")),
+)

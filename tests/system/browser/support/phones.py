@@ -1,0 +1,86 @@
+"""Plays as a guest in a phone-sized Chromium."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from tests.system.browser.support.webdriver import Browser, open_browser
+
+WIDTH, HEIGHT = 360, 740
+TOUCH_TARGET_PX = 44
+
+_FIND_FIELD = """
+const label = [...document.querySelectorAll("label")]
+  .find((each) => each.checkVisibility() && each.innerText.trim().startsWith(arguments[0]));
+if (!label) return false;
+document.querySelector("[data-found]")?.removeAttribute("data-found");
+label.control.setAttribute("data-found", "");
+return true;
+"""
+_FIND_FLAWS = """
+const [width, target] = arguments;
+const flaws = document.documentElement.scrollWidth > width ? ["the page scrolls sideways"] : [];
+for (const control of document.querySelectorAll("button, input, select, textarea, a")) {
+  if (!control.checkVisibility()) continue;
+  const box = (control.type === "checkbox" ? control.labels[0] ?? control : control).getBoundingClientRect();
+  const isField = !control.matches("button, a");
+  const name = control.ariaLabel || (isField ? control.labels[0] : control)?.innerText.trim();
+  if (!name) flaws.push(`${control.outerHTML} has no label`);
+  if (Math.min(box.width, box.height) < target) flaws.push(`${name} is too small to tap`);
+  if (isField && parseFloat(getComputedStyle(control).fontSize) < 16) flaws.push(`${name} makes iOS zoom in`);
+}
+return flaws;
+"""
+
+
+class Phone:
+    """Operates a page through its visible text. `browser` has the operations that use selectors."""
+
+    def __init__(self, browser: Browser, *, is_dark: bool = False) -> None:
+        self.browser = browser
+        browser.look_like(WIDTH, HEIGHT, is_dark=is_dark, is_phone=True)
+
+    def join(self, url: str, name: str) -> None:
+        """Join through the built-in page, and wait until it shows the room."""
+        self.browser.open(url)
+        self.fill("Your name", name)
+        self.tap("Join")
+        self.browser.until_text("#me", name)
+
+    def tap(self, label: str) -> None:
+        """Wait for the button with this text or `aria-label`, and tap it."""
+        self.browser.click(label)
+
+    def field(self, label: str) -> str:
+        """Wait for the field whose label starts with `label`. Return a selector, valid until the next call."""
+        self.browser.until(f"a field {label!r}", lambda: self.browser.run(_FIND_FIELD, label))
+        return "[data-found]"
+
+    def fill(self, label: str, text: str) -> None:
+        """Replace the text of a field."""
+        self.browser.type(self.field(label), text)
+
+    def value(self, label: str) -> str:
+        """Return the text of a field."""
+        return self.browser.run("return document.querySelector(arguments[0]).value", self.field(label))
+
+    def until_shown(self, text: str) -> None:
+        """Wait until the page shows `text`."""
+        self.browser.until_text("body", text)
+
+    def layout_flaws(self) -> list[str]:
+        """Return what makes the current screen hard to use: overflow, and small or unlabeled controls."""
+        return self.browser.run(_FIND_FLAWS, WIDTH, TOUCH_TARGET_PX)
+
+    def errors(self) -> list[str]:
+        """Return the new console errors, except for API requests that failed, which the page must handle."""
+        return [each for each in self.browser.complaints() if not re.search(r"/api/\w+ - Failed to load", each)]
+
+
+@contextmanager
+def open_phone(*, is_dark: bool = False) -> Iterator[Phone]:
+    """Run a phone with its own browser, and therefore its own storage, for the duration of the block."""
+    with open_browser() as browser:
+        yield Phone(browser, is_dark=is_dark)

@@ -1,0 +1,111 @@
+"""`failover.js` keeps its seat and its place in the game across reloads, tabs and bad links."""
+
+from __future__ import annotations
+
+import pytest
+
+from failover.rooms import create_room
+from tests.integration.rooms.support.phones import Parlor
+from tests.system.support.ports import free_ports
+
+pytestmark = [pytest.mark.xdist_group("browser"), pytest.mark.usefixtures("rooms_folder")]
+
+SCRIPT = """
+import { connect } from "./failover.js";
+const realFetch = fetch;
+Object.assign(window, { connect, requests: [], events: [] });
+window.fetch = (url, options) => {
+  const path = url.split("/").pop();
+  requests.push({ path, ...JSON.parse(options.body) });
+  if (sessionStorage.failOnce === path) {
+    sessionStorage.removeItem("failOnce");
+    return Promise.reject(new TypeError("Failed to fetch"));
+  }
+  const response = realFetch(url, options);
+  response.catch(() => (window.hasTimedOut = true));
+  return window.hanging === path ? response.then(() => new Promise(() => {})) : response;
+};
+window.room = connect();
+room.on("event", (value) => events.push(value));
+"""
+
+
+@pytest.fixture
+def game(tmp_path):
+    (tmp_path / "index.html").write_text('<!doctype html><script type="module" src="page.js"></script>')
+    (tmp_path / "page.js").write_text(SCRIPT)
+    return type("Own", (Parlor,), {"guest_page": tmp_path})
+
+
+def until(browser, condition):
+    browser.until(condition, lambda: browser.run(f"return window.room && ({condition})"))
+
+
+def visit(browser, url, status):
+    browser.open("about:blank")
+    browser.open(url)
+    until(browser, f"room.status === '{status}'")
+
+
+def play(browser, room):
+    visit(browser, room.url, "joining")
+    browser.run("return room.join('Ann').then(room.start)")
+
+
+def test_a_reload_repeats_the_pending_call_but_no_event_and_asks_for_no_older_view(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run(
+            "room.send('say', {word: 'one'}).then(() => { hanging = 'call'; room.send('say', {word: 'two'}) })"
+        )
+        until(browser, "events.length === 2 && room.pending === 1 && requests.at(-1).path === 'poll'")
+        revision = browser.run("return requests.at(-1).revision")
+        browser.reload()
+        until(browser, "room.status === 'connected'")
+        assert browser.run("return room.send('say', {word: 'three'})") == 3
+        assert browser.run("return [events, requests.find((each) => each.path === 'poll').revision]") == [
+            ["three"],
+            revision,
+        ]
+
+
+def test_a_link_with_another_token_does_not_cost_the_seat(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        visit(browser, f"{room.url}#token={'a' * 32}", "connected")
+        visit(browser, room.url, "connected")
+
+
+def test_a_seat_in_an_earlier_room_is_not_mistaken_for_one_in_this_room(game, browser):
+    (port,) = free_ports(1)
+    with create_room(game, name="TV", plays=False, guest_port=port) as room:
+        play(browser, room)
+        browser.run("sessionStorage.failOnce = 'ping'")
+        browser.open("about:blank")
+    with create_room(game, name="TV", plays=False, guest_port=port) as room:
+        visit(browser, room.url, "joining")
+
+
+def test_a_phone_that_has_lost_its_token_is_offered_its_seat(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run("localStorage.clear()")
+        visit(browser, room.url, "joining")
+        until(browser, "room.formerNames.includes('Ann')")
+        assert browser.run("return room.join('Ann').then(() => room.view.hand)") == "hand of Ann"
+
+
+def test_two_tabs_can_share_a_seat_even_at_the_rate_limit(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run("window.other = connect()")
+        until(browser, "other.status === 'connected'")
+        words = [f"{tab}{number:02}" for tab in "ab" for number in range(30)]
+        script = """
+        const send = (word) => (word[0] === "a" ? room : other).send("say", {word}).catch(() => null);
+        return Promise.all(arguments[0].map(send));
+        """
+        positions = [each for each in browser.run(script, words) if each]
+        assert len(set(positions)) == len(positions)
+        # Only after a timeout, which a busy computer can cause, may a tab be unable to tell a call's outcome.
+        assert len(positions) == len(words) or browser.run("return window.hasTimedOut")

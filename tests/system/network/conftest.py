@@ -1,0 +1,61 @@
+"""Fixtures that build test networks: three members on a switch (`lan`), and homes behind NATs (`open_homes`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from tests.support.instrumentation import RELAXED
+from tests.system.network.support.homes import Home, Homes, Router
+from tests.system.network.support.lan import Lan
+from tests.system.network.support.namespaces import NoLab, check_machine
+from tests.system.support.cluster import Cluster
+
+OpenHomes = Callable[..., Homes]
+
+
+@pytest.fixture
+def lan(require) -> Iterator[Lan]:
+    """Provide three network namespaces on one bridge."""
+    lan = Lan(3)
+    try:
+        try:
+            check_machine()
+            lan.open()
+        except (NoLab, RuntimeError) as error:
+            require(False, f"cannot create network namespaces on this computer: {error}")
+        yield lan
+    finally:
+        lan.close()
+
+
+@pytest.fixture
+def open_homes(require) -> Iterator[OpenHomes]:
+    """Return a function that builds a `Homes` network, which is removed after the test."""
+    with ExitStack() as stack:
+
+        def build(*homes: Home | Router) -> Homes:
+            try:
+                return stack.enter_context(Homes(*homes))
+            except (NoLab, RuntimeError) as error:
+                require(False, f"cannot create NAT networks on this computer: {error}")
+                raise
+
+        yield build
+
+
+@pytest.fixture
+def play_in(open_homes, tmp_path: Path) -> Iterator[Callable[[Homes], Cluster]]:
+    """Return a function that starts a member in each member namespace. The first member creates the cluster."""
+    options = {
+        "worker": "tests.system.processes.programs.worker",
+        "folder_": str(tmp_path),
+        "settings": RELAXED.to_toml(),
+    }
+    with ExitStack() as stack:
+        yield lambda homes: stack.enter_context(
+            Cluster(len(homes.members), tmp_path, places=homes.places(), **options)
+        )

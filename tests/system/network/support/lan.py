@@ -1,0 +1,89 @@
+"""Builds a LAN from network namespaces, in which members can be disconnected or partitioned in one direction.
+
+    lan = Lan(5)
+    lan.open()
+    lan.cut(0)                    # unplug member 0 from the switch; undo with lan.mend(0)
+    lan.drop_incoming(0, {1, 2})  # drop packets from 1 and 2 to member 0; undo with lan.drop_incoming(0, ())
+
+The LAN carries only IPv4 and is otherwise lossless. For delay, jitter and random loss, use `homes` and `emulator`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from tests.system.network.support.namespaces import Namespaces, inside, ip, realtime_prefix, run
+
+HALVES = ("10.77.0.0/25", "10.77.0.128/25")
+"""The two halves of the subnet. Routes for them are more specific than the subnet's route, so they override it."""
+
+
+class Lan:
+    """Network namespaces on a common bridge, each with one interface: 10.77.0.1, 10.77.0.2 and so on."""
+
+    def __init__(self, size: int) -> None:
+        self._made = Namespaces()
+        self._switch = ""
+        """The bridge's own namespace, which keeps this computer's network unaffected."""
+        self.namespaces: list[str] = []
+        self.addresses = [f"10.77.0.{number}" for number in range(1, size + 1)]
+
+    def open(self) -> None:
+        """Create the namespaces and connect them to the bridge."""
+        self._switch = self._made.add("switch")
+        ip(self._switch, "link add br0 type bridge", "link set br0 up")
+        for number, address in enumerate(self.addresses):
+            namespace = self._made.add(f"member{number + 1}")
+            self.namespaces.append(namespace)
+            ip(
+                self._switch,
+                f"link add port{number} type veth peer name eth0 netns {namespace}",
+                f"link set port{number} master br0 up",
+            )
+            ip(namespace, f"addr add {address}/24 dev eth0", "link set eth0 up")
+
+    def close(self) -> None:
+        """Remove the namespaces."""
+        self._made.close()
+
+    def inside(self, number: int) -> list[str]:
+        """Return the prefix that runs a command in a member's namespace, at real-time priority if permitted."""
+        return [*inside(self.namespaces[number]), *realtime_prefix()]
+
+    def cut(self, number: int) -> None:
+        """Unplug a member from the switch. The member sees its interface go down, as with a real cable."""
+        ip(self._switch, f"link set port{number} down")
+
+    def mend(self, number: int) -> None:
+        """Undo `cut`."""
+        ip(self._switch, f"link set port{number} up")
+
+    def drop_outgoing(self, number: int) -> None:
+        """Drop all packets that a member sends, by means of blackhole routes. The member still receives
+        packets.
+        """
+        ip(self.namespaces[number], *(f"route add blackhole {half}" for half in HALVES))
+
+    def restore_outgoing(self, number: int) -> None:
+        """Let the member send packets again."""
+        ip(self.namespaces[number], *(f"route del blackhole {half}" for half in HALVES))
+
+    def drop_incoming(self, number: int, to: Collection[int]) -> None:
+        """Silently drop the packets that a member receives from the members in `to`. This replaces any earlier
+        set.
+        """
+        rules = "".join(f"ip saddr {self.addresses[other]} drop\n" for other in sorted(to))
+        run(*inside(self.namespaces[number]), "nft", "-f", "-", text=_DEAF.format(rules=rules))
+
+
+_DEAF = """
+table ip deaf
+delete table ip deaf
+table ip deaf {{
+    chain input {{
+        type filter hook input priority filter
+        {rules}
+    }}
+}}
+"""
+"""Replaces the nftables rules in one transaction, so that no intermediate rule set is ever active."""

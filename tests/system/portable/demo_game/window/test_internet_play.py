@@ -1,0 +1,233 @@
+"""Hexhold's relay and port mapping settings, its wording for failed joins, and its crash warning."""
+
+from __future__ import annotations
+
+import json
+import socket
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+
+import failover
+from demo_game.cli import main
+from demo_game.client.config import SessionConfig
+from demo_game.client.error_text import opening_error
+from demo_game.play.join_errors import explain_unreachable
+from demo_game.play.network_text import (
+    ONLY_LINK,
+    TOO_MANY_OFFLINE,
+    TWO_COMPUTERS,
+    TWO_UNPROTECTED,
+    WARN_AFTER_S,
+    CrashWarning,
+    code_reach,
+    tolerance,
+)
+from demo_game.window.data.saved import Saved
+from demo_game.window.screens.lobby import Lobby
+from demo_game.window.screens.network_card import Network
+from failover.net.addresses import Address
+from failover.net.relay.client import _REFUSALS, RelayClient
+from failover.node.bootstrap.join_diagnosis import describe_no_response
+from tests.support.waiting import wait_for
+from tests.unit.demo_game.support.desk import Desk, in_settings, shown
+from tests.unit.demo_game.support.scenes import RELAY, RELAY_DOWN, TICKET, played, status_of, table_of, with_relay
+
+RELAYED = "127.0.0.1:9"
+
+
+@pytest.fixture
+def opened(monkeypatch):
+    """Replace the library's entry points with ones that fail, and return the options that they receive."""
+    calls = []
+
+    def refuse(*_, **options):
+        calls.append(options)
+        raise failover.PortInUse("not opened")
+
+    monkeypatch.setattr("failover.member_thread.open_member", refuse)
+    monkeypatch.setattr(failover, "open_witness", refuse)
+    return calls
+
+
+def network_of(options):
+    return options["relay"], options["settings"].port_mapping
+
+
+def open_table(desk, opened, **how):
+    desk.game.open_table(**how)
+    wait_for(lambda: desk.game.client.error, "the attempt to fail")
+    return network_of(opened[-1])
+
+
+@pytest.mark.parametrize("typed", [{"relay": RELAYED, "key": "sesame"}, {"relay": f"sesame@{RELAYED}"}])
+def test_the_settings_are_saved_and_used_and_the_key_is_never_shown(tmp_path, opened, typed):
+    desk = in_settings(tmp_path, **typed)
+    assert RELAYED in shown(desk) and "sesame" not in shown(desk)
+    desk.press("map_port +")
+    desk.press("close")
+    restarted = Desk(tmp_path)
+    assert open_table(restarted, opened) == (f"sesame@{RELAYED}", True)
+    assert "sesame" not in repr((restarted.game.saved.settings, restarted.game.client.config))
+
+
+def test_an_empty_setting_leaves_the_relay_to_the_environment_and_the_ticket(tmp_path, opened):
+    assert open_table(Desk(tmp_path), opened, ticket=TICKET) == (None, False)
+
+
+@pytest.mark.parametrize(
+    ("typed", "error"),
+    [
+        ({"relay": "https://relay.invalid", "key": "sesame"}, "not a URL"),
+        ({"relay": "relay.invalid:99999"}, "the port must be"),
+        ({"relay": RELAYED, "key": "open sesame"}, "cannot contain spaces"),
+    ],
+)
+def test_an_invalid_relay_is_explained_and_not_saved(tmp_path, typed, error):
+    desk = in_settings(tmp_path, **typed)
+    desk.press("close")
+    assert error in shown(desk) and "sesame" not in shown(desk)
+    desk.press("close")
+    assert not desk.game.overlays and Saved(tmp_path).settings.relay == ""
+
+
+def test_an_invalid_saved_relay_does_not_prevent_a_game(tmp_path, opened):
+    (tmp_path / "settings.json").write_text(json.dumps({"relay": "https://relay.invalid"}))
+    assert "not a URL" in shown(in_settings(tmp_path))
+    desk = Desk(tmp_path)
+    assert open_table(desk, opened) == (None, False)
+    assert "relay in Settings is invalid" in desk.game.toast_messages[0]
+
+
+@pytest.mark.parametrize("given", ["127.0.0.2", ""])
+def test_the_command_line_overrides_the_saved_relay(tmp_path, opened, given):
+    desk = Desk(tmp_path)
+    desk.game.saved.change(relay=RELAYED)
+    desk.game._opener = lambda *_: SessionConfig("Ada", tmp_path, relay=given)
+    assert open_table(desk, opened) == (given, False)
+
+
+def test_a_solo_game_in_the_window_uses_no_relay_even_when_resumed_by_its_folder(tmp_path, opened):
+    desk = Desk(tmp_path)
+    desk.game.saved.change(relay=RELAYED, map_port=True)
+    assert open_table(desk, opened, solo=True) == ("", False)
+    (tmp_path / "game.db").touch()
+    desk.game.saved.remember(tmp_path, "Ada", "round 2", solo=True)
+    assert open_table(desk, opened, folder=tmp_path) == ("", False)
+
+
+@pytest.mark.parametrize(
+    "command", ["host --headless", "join X --terminal", "bot X", "witness X", "solo --headless"]
+)
+def test_every_command_passes_on_its_network_options_except_solo(tmp_path, opened, command):
+    CliRunner().invoke(main, [*command.split(), "--data", str(tmp_path), "--relay", RELAYED, "--map-port"])
+    assert network_of(opened[0]) == (("", False) if "solo" in command else (RELAYED, True))
+
+
+@pytest.mark.parametrize(("bind", "uses_mdns"), [("127.0.0.1", False), ("::", True)])
+def test_a_game_on_loopback_does_not_use_mdns_which_binds_all_interfaces(tmp_path, opened, bind, uses_mdns):
+    CliRunner().invoke(main, ["host", "--headless", "--data", str(tmp_path), "--bind", bind])
+    assert opened[0]["settings"].lan_discovery is uses_mdns
+
+
+def test_an_invalid_relay_option_is_a_one_line_error_without_the_key(monkeypatch):
+    monkeypatch.setattr(socket.socket, "sendto", lambda *_: pytest.fail("validation must send nothing"))
+    result = CliRunner().invoke(main, ["host", "--relay", "sesame@https://relay.invalid"])
+    assert result.exit_code == 2 and result.output.count("\n") == 1
+    assert "not a URL" in result.output and "sesame" not in result.output
+
+
+def no_response(ip, *, own="192.168.1.10", relay=None, is_absent=False):
+    """Return the library's own diagnosis for a ticket with one address."""
+    contact = SimpleNamespace(member=b"", addresses=(Address(ip, 7777),))
+    peers = SimpleNamespace(relay_server=relay, is_absent_from_relay=lambda *_: is_absent)
+    return describe_no_response([contact], peers, SimpleNamespace(local_addresses=(Address(own, 1),)), 10, 0)
+
+
+def relay_client(*, refusal="", addresses=("x",), is_registered=False):
+    client = SimpleNamespace(name=RELAYED, _session=None, refusal=refusal, _addresses=addresses)
+    return SimpleNamespace(name=RELAYED, is_registered=is_registered, problem=RelayClient.problem.fget(client))
+
+
+@pytest.mark.parametrize(
+    ("message", "words"),
+    [
+        (no_response("11.22.1.1"), "router is probably blocking you"),
+        (no_response("10.0.0.2"), "own network. To play over the internet, the host must set a relay"),
+        (no_response("192.168.1.11"), "On the same network, check the firewall"),
+        (
+            no_response("10.0.0.2", relay=relay_client(is_registered=True), is_absent=True),
+            "That game has probably",
+        ),
+        (no_response("10.0.0.2", relay=relay_client(is_registered=True)), "no longer valid"),
+        (no_response("10.0.0.2", relay=relay_client()), "the relay is not responding"),
+        (no_response("10.0.0.2", relay=relay_client(addresses=())), "the relay was not found"),
+        *((relay_client(refusal=each).problem, "Could not reach the game") for each in _REFUSALS.values()),
+    ],
+    ids=lambda text: text[-24:],
+)
+def test_the_library_diagnoses_reach_the_player_in_plain_words(message, words):
+    text = opening_error(failover.Unreachable(message))
+    assert words in text and "7777" not in text
+
+
+def test_an_unknown_diagnosis_is_shown_as_it_is():
+    assert explain_unreachable("the request to join was not approved", "") is None
+    assert opening_error(failover.Unreachable("something new")) == "Something new."
+
+
+@pytest.mark.parametrize(
+    ("relay", "in_lobby", "in_dialog"),
+    [
+        (None, "set a relay in Settings", "No relay"),
+        (RELAY, "Works over the internet", "connected · 23 ms ping"),
+        (RELAY_DOWN, "Works only on this network right now", "the relay is not responding"),
+    ],
+)
+def test_the_lobby_and_the_network_dialog_show_the_state_of_the_relay(tmp_path, relay, in_lobby, in_dialog):
+    desk = Desk(tmp_path)
+    desk.game.client = with_relay(played(table_of(3, 0), ticket=TICKET, code="T9XB-K7QF-3MDA"), relay)
+    desk.game.show(Lobby(desk.game))
+    assert "T9XB-K7QF-3MDA" in shown(desk) and in_lobby in shown(desk)
+    desk.game.client.code = ""
+    desk.game.open_overlay(Network(desk.game))
+    assert in_dialog in shown(desk)
+
+
+def test_an_unknown_relay_problem_is_shown_as_it_is():
+    assert code_reach(replace(RELAY_DOWN, problem="it is new"), "").endswith("right now: it is new.")
+
+
+@pytest.mark.parametrize(
+    ("players", "gone", "survived", "text"),
+    [(3, (), 0, ONLY_LINK), (5, (1, 2), 0, TOO_MANY_OFFLINE), (2, (), 0, ""), (3, (1,), 0, ""), (3, (), 1, "")],
+)
+def test_the_crash_warning_appears_once_after_a_delay_and_ends_with_its_cause(players, gone, survived, text):
+    status, warning = replace(status_of(table_of(players, 0), gone), failures_survived=survived), CrashWarning()
+    announced = [warning.update(status, now) for now in (0, WARN_AFTER_S - 1, WARN_AFTER_S, WARN_AFTER_S + 1)]
+    assert (announced, warning.text) == ([False, False, bool(text), False], text)
+    warning.update(replace(status, failures_survived=1), 60)
+    warning.update(status, 61)
+    assert warning.text == ""
+
+
+@pytest.mark.parametrize(
+    ("gone", "survived", "survives_crash", "notes", "summary"),
+    [
+        ((2,), 0, True, [TWO_COMPUTERS, TWO_COMPUTERS], "Survives a crashed game, but not a lost computer."),
+        ((2,), 0, False, ["", TWO_UNPROTECTED], "Cannot survive another failure."),
+        ((1, 2), 0, False, ["", ""], "Cannot survive another failure."),
+        ((), 1, True, ["", ""], "Survives the loss of 1 computer at a time."),
+    ],
+)
+def test_two_computers_get_a_note_on_what_they_survive_but_no_warning(
+    gone, survived, survives_crash, notes, summary
+):
+    status = replace(status_of(table_of(3, 0), gone), failures_survived=survived, survives_crash=survives_crash)
+    warning = CrashWarning()
+    for now, note in zip((0, WARN_AFTER_S), notes, strict=True):
+        assert not warning.update(status, now)
+        assert warning.note == note
+    assert tolerance(status) == summary

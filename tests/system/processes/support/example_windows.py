@@ -1,0 +1,87 @@
+"""Opens the pyglet examples on a virtual X display, reads what they show, and sends them clicks and keys."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+import threading
+from collections.abc import Callable
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+from tests.support.waiting import wait_for
+from tests.system.ui.support.screen import Display, Window
+
+T = TypeVar("T")
+
+PROBED_WINDOW = Path(__file__).parents[1] / "programs" / "probed_window.py"
+
+
+class Item(NamedTuple):
+    """A label, or a circle if `text` is None. The y axis points down, as in X11."""
+
+    text: str | None
+    x: float
+    y: float
+    color: list[int]
+
+
+class ExampleWindow(Window):
+    """An example's process and its window, whose title must end with the player's name."""
+
+    def __init__(self, display: Display, folder: Path, script: Path, name: str, *arguments: str) -> None:
+        folder.mkdir()
+        with (folder / "errors").open("wb") as errors:
+            process = subprocess.Popen(
+                [sys.executable, PROBED_WINDOW, script, name, *arguments],
+                env=display.environment(),
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+            )
+        super().__init__(display, process, folder, name)
+        self._items: list[Item] = []
+        threading.Thread(target=self._read, daemon=True).start()
+
+    def _read(self) -> None:
+        with self.process.stdout as lines:
+            for line in lines:
+                if line.startswith(b"[") and line.endswith(b"\n"):  # a kill can cut the last line short
+                    items = [Item(*each) for each in json.loads(line)]
+                    self._items = sorted(items, key=lambda item: (item.y, item.x))
+
+    @property
+    def id(self) -> str:
+        """The X window ID."""
+        search = ("xdotool", "search", "--onlyvisible", "--name", f": {self.name}$")
+        self._id = self._id or wait_for(lambda: self.display.run(*search).strip(), f"{self.name}'s window")
+        return self._id
+
+    @property
+    def items(self) -> list[Item]:
+        """What the window shows, from top to bottom. Fails if the program has exited."""
+        assert self.process.poll() is None, f"{self.name} exited: {self.errors()}"
+        return self._items
+
+    def labels(self, pattern: str) -> list[Item]:
+        """Return the labels whose whole text matches `pattern`."""
+        return [item for item in self.items if item.text and re.fullmatch(pattern, item.text)]
+
+    def wait(self, condition: Callable[[], T], what: str) -> T:
+        """Wait until `condition` returns a true value, and return it."""
+        return wait_for(condition, lambda: f"{what} in {self.name}'s window: {[each.text for each in self.items]}")
+
+    def shows(self, pattern: str) -> Item:
+        """Wait for a label whose whole text matches `pattern`."""
+        return self.wait(lambda: self.labels(pattern), repr(pattern))[0]
+
+    def click(self, target: str) -> None:
+        """Wait for a label with this text, and click it."""
+        label = self.shows(re.escape(target))
+        self.click_at(label.x, label.y)
+
+    def room_code(self) -> str:
+        """Wait for the room's code to appear, and return it."""
+        return self.shows(r"Room code: \S+").text.split()[-1]

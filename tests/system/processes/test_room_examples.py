@@ -1,0 +1,445 @@
+"""Plays the room games of the README, the tutorial, the guides and docs/examples on real processes."""
+
+from __future__ import annotations
+
+import itertools
+import re
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+
+import psutil
+import pytest
+
+from tests.support.paths import ROOT
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
+from tests.system.processes.support.example_runner import Programs
+from tests.system.support.ports import free_ports
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
+
+EXAMPLES = ROOT / "docs" / "examples"
+
+
+def blocks(page: str) -> list[str]:
+    return re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
+
+
+class Terminals(Programs):
+    """Copies of one game. Waiting for the output of one copy never skips the lines of another."""
+
+    def __init__(self, script: Path) -> None:
+        super().__init__(script)
+        self.lines: dict[int, list[str]] = defaultdict(list)
+        self.read: dict[int, int] = defaultdict(int)
+
+    def expect(self, number: int, pattern: str, *, anywhere: bool = False) -> re.Match[str]:
+        """Wait for a line after the previous match of this program, or anywhere in its output."""
+
+        def find() -> re.Match[str] | None:
+            while not self.printed.empty():
+                sender, line = self.printed.get()
+                self.lines[sender].append(line)
+            for at in range(0 if anywhere else self.read[number], len(self.lines[number])):
+                if match := re.search(pattern, self.lines[number][at]):
+                    self.read[number] = self.read[number] if anywhere else at + 1
+                    return match
+            return None
+
+        return wait_for(find, lambda: f"{pattern!r} from program {number}: {dict(self.lines)}")
+
+    def gather(self, *names: str) -> str:
+        """Start one program per name, and return the code of their room."""
+        code: list[str] = []
+        for number, name in enumerate(names):
+            self.start(name, *code)
+            printed = self.expect(number, r"Room code: (\S*)")[1]
+            code = code or [printed]
+        return code[0]
+
+    def kill_host(self, observer) -> int:
+        """Kill the host, wait until the others have noticed, and return its number."""
+        host = observer.wait_for_host()
+        survivors = self.kill(host.pid)
+        for number in survivors:
+            self.expect(number, "is now the host", anywhere=True)
+        return next(number for number, program in self.running.items() if program.pid == host.pid)
+
+
+@pytest.fixture
+def terminals(monkeypatch, tmp_path):
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+    started = []
+
+    def start(script: Path | str) -> Terminals:
+        if isinstance(script, str):
+            text, script = script, tmp_path / f"game{len(started)}.py"
+            script.write_text(text, encoding="utf-8")
+        started.append(Terminals(script))
+        return started[-1]
+
+    yield start
+    for each in started:
+        each.close()
+
+
+def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, observer):
+    (program,) = blocks("README.md")
+    game, names = terminals(program), ["Ada", "Ben", "Cyn"]
+    code = game.gather(*names)
+
+    def find_secret(number: int) -> str:
+        low, high = 1, 100
+        while True:
+            game.type(number, str(guess := (low + high) // 2))
+            answer = game.expect(number, "Higher|Lower|Correct.*")[0]
+            if answer.startswith("Correct"):
+                return answer
+            low, high = (guess + 1, high) if answer == "Higher" else (low, guess - 1)
+            assert low <= high
+
+    assert find_secret(0).endswith(": Ada")
+    host = observer.wait_for_host()
+    survivor, _ = game.kill(host.pid)
+    assert find_secret(survivor).endswith(f": Ada, {names[survivor]}")
+    game.start(host.name, code)
+    assert find_secret(3).endswith(f": Ada, {names[survivor]}, {host.name}")
+    game.running[3].stdin.close()
+    assert game.running[3].wait(DEADLINE_S) == 0
+
+
+def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(terminals):
+    (program,) = blocks("README.md")
+    prefixes = ("failover.http", "failover.rooms.guests", "segno")
+    report = f"print([name for name in list(sys.modules) if name.startswith({prefixes})])"
+    game = terminals(f"{program}            {report}\n")
+    game.gather("Ada")
+    game.type(0, "50")
+    assert game.expect(0, r"^\[.*")[0] == "[]"
+    process = psutil.Process(game.running[0].pid)
+    assert process.net_connections("udp") and not process.net_connections("tcp")
+
+
+def test_tic_tac_toe_continues_when_the_host_is_killed(terminals, observer):
+    game, names = terminals(EXAMPLES / "tic_tac_toe.py"), ["Ada", "Ben", "Cyn"]
+    code = game.gather(*names)
+    game.expect(0, "1 2 3")
+    game.type(1, "5")
+    game.expect(1, "It is not your turn")
+    game.type(0, "1")
+    game.expect(1, "X 2 3")
+    killed = game.kill_host(observer)
+    game.start(names[killed], code)
+    game.expect(3, "X 2 3")
+    ada, ben, cyn = (3 if number == killed else number for number in range(3))
+    for player, cell, row in ((ben, 4, "O 5 6"), (ada, 2, "X X 3"), (ben, 5, "O O 6")):
+        game.type(player, str(cell))
+        game.expect(cyn, row)
+    game.type(ada, "3")
+    for number in (ada, ben, cyn):
+        game.expect(number, "Ada wins")
+        assert game.running[number].wait(DEADLINE_S) == 0
+
+
+def test_the_quiz_keeps_its_points_and_its_timer_when_the_host_is_killed(terminals, observer):
+    """A question lasts an hour here, so the remaining time can only rise if the timer restarts."""
+    source = (EXAMPLES / "quiz.py").read_text(encoding="utf-8")
+    game = terminals(source.replace("SECONDS_PER_QUESTION = 30", "SECONDS_PER_QUESTION = 3600"))
+    code = game.gather("Ada", "Ben")
+    game.expect(1, r"7 \* 8")
+    game.type(1, "56")
+    game.expect(0, r"\{'Ben': 1\} Which planet")
+    for number in itertools.count(2):  # each newcomer shows how much time is left
+        game.start("Cyn", code)
+        if int(game.expect(number, r"planet.*\((\d+) s left")[1]) <= 3596:
+            break
+        game.kill(game.running[number].pid)
+    killed = game.kill_host(observer)
+    survivor = 0 if killed == 1 else 1
+    game.expect(survivor, "is now the host")
+    game.start("Dev", code)
+    assert int(game.expect(number + 1, r"\{'Ben': 1\} Which planet.*\((\d+) s left")[1]) <= 3598
+    game.type(number + 1, " JUPITER ")
+    game.expect(survivor, r"\{'Ben': 1, 'Dev': 1\} How many bits")
+
+
+@pytest.fixture
+def tutorial(tmp_path):
+    """The tutorial's files, as a reader has them after the last step."""
+    rules, test, loop, additions = blocks("docs/rooms/tutorial.md")
+    for name, text in {"bids.py": f"{rules}\n{additions}", "test_bids.py": test, "play.py": loop}.items():
+        (tmp_path / name).write_text(text, encoding="utf-8")
+    return tmp_path
+
+
+def run(folder: Path, *arguments: str) -> str:
+    command = [sys.executable, *arguments]
+    done = subprocess.run(
+        command, cwd=folder, capture_output=True, text=True, timeout=PROGRAM_DEADLINE_S, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_the_tutorial_game_is_played_to_the_end_after_its_host_is_killed(tutorial, terminals, observer):
+    assert "1 passed" in run(tutorial, "-m", "pytest", "-p", "no:cacheprovider")
+    rules = tutorial / "bids.py"  # no round may time out on a busy computer
+    rules.write_text(rules.read_text(encoding="utf-8").replace(", 30)", ", 3600)"), encoding="utf-8")
+    game = terminals(tutorial / "play.py")
+    game.gather("Ada", "Ben", "Cyn")
+    for number in range(3):
+        game.type(number, "ready")
+    game.expect(2, "The match has started")
+    survivors = sorted({0, 1, 2} - {game.kill_host(observer)})
+    for card in range(1, 6):
+        for number in survivors:
+            game.expect(number, rf"Bid one of \[{card}\b")
+            game.type(number, str(card))
+    first, second = (game.expect(number, r"Winners: (\[.+\])")[1] for number in survivors)
+    assert first == second
+
+
+def samples(*names):
+    """Yield each program of these pages that is followed by its output."""
+    for name in names:
+        page = (ROOT / f"docs/rooms/{name}.md").read_text(encoding="utf-8")
+        for number, sample in enumerate(
+            re.findall(r"```python\n((?:(?!```).)*)```\n\n```\n(.*?)```", page, re.DOTALL)
+        ):
+            yield pytest.param(*sample, id=f"{name}-{number}")
+
+
+GUIDES = (
+    "asyncio",
+    "bots",
+    "host-migration",
+    "joining",
+    "lobby-and-events",
+    "real-time",
+    "saved-games",
+    "testing",
+    "updating",
+)
+
+
+@pytest.mark.parametrize(("program", "output"), list(samples(*GUIDES)))
+def test_the_guide_prints_what_it_shows(tutorial, program, output):
+    (tutorial / "sticks.py").write_text(blocks("docs/rooms/lobby-and-events.md")[0], encoding="utf-8")
+    assert run(tutorial, "-W", "error", "-c", program) == output
+
+
+def test_the_ported_game_behaves_like_the_original(terminals):
+    server, client, ported = map(terminals, blocks("docs/rooms/porting.md"))
+    (port,) = map(str, free_ports(1))
+    server.start(port)
+    wait_for(lambda: _is_listening(server.running[0].pid), "the server to listen")
+    client.start(port)
+    client.type(0, "hold")
+    client.expect(0, "'turn': 1")
+    client.type(0, "roll")
+    client.expect(0, "It is not your turn")
+
+    ported.gather("Ada", "Ben")
+    ported.expect(0, "'turn': 0")
+    ported.type(0, "hold")
+    ported.expect(1, "'turn': 1")
+    ported.type(0, "roll")
+    ported.expect(0, "It is not your turn")
+
+
+def _is_listening(pid: int) -> bool:
+    return any(each.status == psutil.CONN_LISTEN for each in psutil.Process(pid).net_connections())
+
+
+def test_the_card_game_finishes_and_has_a_rematch_after_its_host_is_killed(
+    terminals, observer, require, monkeypatch
+):
+    """Drives the real window. A thread posts each typed line as a key press, or as clicks on a suitable card."""
+    require(
+        subprocess.run([sys.executable, "-c", "import pygame"], check=False).returncode == 0, "needs pygame-ce"
+    )
+    monkeypatch.setenv("SDL_VIDEODRIVER", "dummy")
+    monkeypatch.setenv("SDL_AUDIODRIVER", "dummy")
+    game, names = terminals(CARD_PLAYER.format(folder=str(EXAMPLES / "cards"))), ["Ada", "Ben", "Cyn"]
+    code = game.gather(*names)
+    game.type(0, "b")
+    game.expect(2, "Bot joined")
+    for number in range(3):
+        game.type(number, "r")
+    game.expect(2, "The match has started")
+    killed = game.kill_host(observer)
+    players = sorted({0, 1, 2, 3} - {killed})
+    game.expect(players[0], f"{names[killed]} disconnected", anywhere=True)
+    game.start(names[killed], code)
+    game.expect(players[0], f"{names[killed]} reconnected", anywhere=True)
+    for number in players:
+        game.type(number, "autoplay")
+    for number in players:
+        game.expect(number, "The match is over")
+        game.type(number, "r")
+    game.expect(3, "The match has started")
+
+
+CARD_PLAYER = """
+import sys, threading, time
+sys.path.insert(0, {folder!r})
+import pygame, window
+from failover.rooms.bots import _MatchHost
+
+sleep, draw, is_automatic = _MatchHost.sleep, window.Window.draw, threading.Event()
+_MatchHost.sleep = lambda self, seconds: sleep(self, 0.05)  # a quick bot
+ready = threading.Event()
+
+def read():
+    ready.wait()
+    for line in sys.stdin:
+        if line.strip() == "autoplay":
+            is_automatic.set()
+        else:
+            pygame.event.post(pygame.event.Event(pygame.KEYDOWN, key=ord(line[0])))
+
+def draw_and_click(self):
+    draw(self)
+    ready.set()
+    view = self.room.view
+    is_new = view is not getattr(self, "clicked", None)
+    if is_automatic.is_set() and self.room.phase == "playing" and view.turn == self.room.seat and is_new:
+        self.clicked = view
+        fitting = [rect for card, rect in window.hand_layout(view.hand) if card.fits(view.top)]
+        target = [*fitting, window.DECK][0]
+        pygame.event.post(pygame.event.Event(pygame.MOUSEBUTTONDOWN, button=1, pos=target.topleft))
+
+window.Window.draw = draw_and_click
+threading.Thread(target=read, daemon=True).start()
+window.main(*sys.argv[1:])
+"""
+
+
+TALLY = Path(__file__).parent / "programs" / "tally_room.py"
+
+
+def take_turns(game, numbers, move, first, count):
+    for total, number in zip(range(first, first + count), itertools.cycle(numbers)):
+        game.type(number, move)
+        game.expect(number, f"^{move} {total}$")
+
+
+def shared_state(game, numbers):
+    for number in numbers:
+        game.type(number, "show")
+    (state,) = {game.expect(number, "State: (.*)")[1] for number in numbers}
+    assert state.startswith("True"), "the members' states differ"
+    return state
+
+
+def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(terminals, observer, monkeypatch):
+    game, code = terminals(TALLY), []
+    for number, name in enumerate(["Ada", "Ben", "Cyn"]):
+        monkeypatch.setenv("PYTHONHASHSEED", str(number + 1))
+        game.start(name, *code)
+        code = [game.expect(number, r"Room code: (\S+)")[1]]
+        if number == 0:
+            game.type(0, "ready")
+            game.expect(0, "None")
+    take_turns(game, range(3), "scramble", 1, 20)
+    take_turns(game, [1], "dawdle", 1, 1)  # if this moved the host role, every host would fail at it in turn
+    before = shared_state(game, range(3))
+    survivors = game.kill(observer.wait_for_host().pid)
+    take_turns(game, survivors, "scramble", 21, 20)
+    assert shared_state(game, survivors).startswith(before[:-1])
+
+
+@pytest.fixture
+def start_old(tmp_path, monkeypatch, release, require):
+    """Return a function that starts a program with the library of the commit `release`."""
+    archive = subprocess.run(["git", "archive", release, "failover"], cwd=ROOT, capture_output=True, check=False)
+    require(archive.returncode == 0, "needs the Git history; run `git fetch --unshallow`")
+    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
+
+    def start(game, *arguments):
+        with monkeypatch.context() as patch:
+            patch.setenv("PYTHONPATH", str(tmp_path))
+            game.start(*arguments)
+
+    return start
+
+
+@pytest.mark.parametrize(
+    ("release", "late_join"),
+    [
+        ("b3402e4a", "Refused: .*older failover library than this room. You must update."),
+        ("454c94c2", "Room code"),
+    ],
+    ids=["0.2.0", "0.3.0"],
+)
+def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old, late_join):
+    game = terminals(TALLY)
+    start_old(game, "Ada")
+    code = game.expect(0, r"Room code: (\S+)")[1]
+    game.type(0, "ready")
+    game.expect(0, "None")
+    for number, name in ((1, "Ben"), (2, "Cyn")):
+        game.start(name, code)
+        game.expect(number, "Room code")
+    start_old(game, "Dev", code)
+    game.expect(3, "Room code")
+    take_turns(game, range(4), "roll", 1, 40)
+    before = shared_state(game, range(4))
+    game.running[0].stdin.close()
+    assert game.running[0].wait(DEADLINE_S) == 0
+    take_turns(game, (1, 2, 3), "roll", 41, 40)
+    shared_state(game, (1, 2, 3))
+    game.running[3].stdin.close()
+    assert game.running[3].wait(DEADLINE_S) == 0
+    for number, name in ((4, "Ada"), (5, "Dev")):
+        game.start(name, code)
+        game.expect(number, "Room code")
+    take_turns(game, (1, 2, 4, 5), "roll", 81, 40)
+    start_old(game, "Eve", code)
+    game.expect(6, late_join)
+    take_turns(game, (1, 2, 4, 5), "scramble", 1, 40)
+    assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
+
+
+CARDS = """
+import runpy, sys
+from failover.rooms import create_room, join_room
+
+rules = runpy.run_path(RULES)
+name, version, *code = sys.argv[1:]
+edits = {"card_type": rules["Heal"] | rules["Attack"], "turns_type": float} if version == "2" else {}
+Cards = rules["cards_game"](**edits, version=int(version))
+with (join_room if code else create_room)(Cards, *code, name=name, bind="127.0.0.1") as room:
+    print("Room code:", room.ticket)
+    for line in sys.stdin:
+        room.poll()
+        print("=", eval(line))
+""".replace("RULES", repr(str(ROOT / "tests" / "unit" / "api" / "programs" / "make_guest_rooms.py")))
+
+
+@pytest.mark.parametrize("release", ["454c94c2"])
+def test_the_names_in_a_room_survive_a_host_with_the_released_library(terminals, start_old):
+    game = terminals(CARDS)
+
+    def ask(number, expression):
+        game.type(number, expression)
+        return game.expect(number, "^= (.*)")[1]
+
+    def close(number):
+        game.running[number].stdin.close()
+        assert game.running[number].wait(DEADLINE_S) == 0
+
+    game.start("Ada", "1")
+    code = game.expect(0, r"Room code: (\S+)")[1]
+    ask(0, "room.start().result()")
+    start_old(game, "Ben", "1", code)
+    hand = "[Attack(points=2), Heal(points=5)]"
+    assert ask(1, "room.view.hand") == hand
+    wait_for(lambda: ask(0, "room.survives_crash") == "True", "Ben to become a voter")
+    close(0)
+    assert ask(1, "room.send(Cards.order).result(), room.is_host") == "(Heal(points=9), True)"
+    close(1)
+    game.start("Ben", "2", code)
+    assert ask(2, "room.send(Cards.wait).result() or room.view.hand") == hand
+    assert ask(2, "room.time_left(Cards.deliver, rules['Heal'](9)) is not None") == "True"

@@ -1,0 +1,196 @@
+"""Runs `failover try` on real processes."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import psutil
+import pytest
+
+from tests.support.paths import ROOT
+from tests.support.waiting import DEADLINE_S, wait_for
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
+
+COMMAND = [sys.executable, "-W", "error", "-c", "from failover.cli.main import main; main()", "try"]
+
+GAME = """
+import sys
+from failover.rooms import Game, create_room, move
+
+class Count(Game[list[int]]):
+    id = "org.example.count"
+    min_players, max_players = 1, 2
+
+    def setup(self, ctx):
+        return [len(ctx.players), 0]
+
+    @move
+    def add(self, state, ctx):
+        state[1] += 1
+        return state[1]
+
+with create_room(Count, name="Me") as room:
+    room.ready()
+    while room.phase != "playing":
+        room.poll(timeout=1)
+    print(f"{room.players[room.seat].name} has seat {room.seat} of {room.view[0]}: {sys.argv[1:]}")
+    for line in sys.stdin:
+        print(f"{line.strip()} makes {room.send(Count.add).result()}")
+"""
+
+
+class Try:
+    """A running `failover try`. Long limits keep a busy computer from looking like a program with a menu."""
+
+    def __init__(self, folder: Path, arguments, has_menu=False, stdin=subprocess.PIPE) -> None:
+        self.log, self.read_to = folder / "output.txt", 0
+        self.temporary = folder / "temporary"
+        self.temporary.mkdir()
+        environment = os.environ | {"TMPDIR": str(self.temporary), "PYTHONIOENCODING": "utf-8"}
+        with self.log.open("wb") as log:
+            limits = ["--wait=1", "--timeout-factor=0"] if has_menu else ["--wait=3600", "--timeout-factor=100"]
+            command = [*COMMAND, *limits, *arguments]
+            self.process = subprocess.Popen(
+                command, cwd=folder, env=environment, stdin=stdin, stdout=log, stderr=log, bufsize=0
+            )
+
+    @property
+    def output(self) -> str:
+        return self.log.read_text(encoding="utf-8", errors="replace")
+
+    def type(self, line: str) -> None:
+        self.read_to = len(self.output)
+        self.process.stdin.write(f"{line}\n".encode())
+
+    def expect(self, *patterns: str) -> re.Match[str]:
+        """Wait for each pattern in the output since the last typed line."""
+        for pattern in map(re.compile, patterns):
+            found = wait_for(
+                lambda: pattern.search(self.output, self.read_to),  # noqa: B023
+                lambda: f"{pattern} in:\n{self.output}",  # noqa: B023
+            )
+        return found
+
+    def descendants(self) -> list[psutil.Process]:
+        return psutil.Process(self.process.pid).children(recursive=True)
+
+
+def is_running(process: psutil.Process) -> bool:
+    with suppress(psutil.NoSuchProcess):
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    return False
+
+
+@pytest.fixture
+def start(tmp_path):
+    started = []
+
+    def start(source: str, *arguments: str, **options) -> Try:
+        (tmp_path / "game.py").write_text(source, encoding="utf-8")
+        started.append(Try(tmp_path, arguments, **options))
+        return started[-1]
+
+    yield start
+    for each in started:
+        with each.process:
+            each.process.kill()
+
+
+def test_a_game_survives_a_kill_and_an_edit_and_leaves_nothing_behind(start, tmp_path, rooms_folder, observer):
+    game = start(GAME, "game.py", "NAME", "--players", "NAMES")
+    game.expect(
+        "holds only 2 of the 3 players",
+        r"1 Ada \| Ada has seat 0 of 2: \['Ada', '--players', 'NAMES'\]",
+        r"2 Ben \| Ben has seat 1 of 2",
+    )
+    game.type("2 Zoë 一")
+    game.expect(r"2 Ben \| Zoë 一 makes 1")
+    game.type("k")
+    number, name = (1, "Ada") if game.expect(r"Killed (\w+), the host")[1] == "Ada" else (2, "Ben")
+    game.type("a alone")
+    game.expect("alone makes 2")
+    game.type("r")
+    game.expect(f"{name} has seat {number - 1}")
+
+    (tmp_path / "game.py").write_text("print(", encoding="utf-8")
+    game.type("e")
+    game.expect("SyntaxError", "Press r to restart")
+    (tmp_path / "game.py").write_text(GAME.replace("+= 1", "+= 10"), encoding="utf-8")
+    game.type("e")
+    game.expect("Ada has seat 0", "Ben has seat 1")
+    game.type("1 edited")
+    game.expect("edited makes 12")
+    game.type("n")
+    game.expect("Ada has seat 0", "Ben has seat 1")
+    game.type("1 new")
+    game.expect("new makes 10")
+
+    processes = game.descendants()
+    game.type("q")
+    assert game.process.wait(DEADLINE_S) == 0
+    assert list(game.temporary.iterdir()) == []
+    assert not rooms_folder.exists()
+    assert observer.bound_ips() <= {"127.0.0.1", "::1"}
+    wait_for(lambda: not any(map(is_running, processes)), "the players to exit")
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudoterminal")
+def test_single_keys_work_in_a_terminal_with_an_asyncio_game(start):
+    import termios
+
+    keyboard, terminal = os.openpty()
+    try:
+        before = termios.tcgetattr(terminal)
+        source = (ROOT / "docs/examples/quiz.py").read_text(encoding="utf-8").replace("= 30", "= 3600")
+        game = start(source, "-m", "game", "NAME", stdin=terminal)
+        game.expect(*(rf"{name} \| .*7 \* 8" for name in ("Ada", "Ben", "Cyn")))
+        os.write(keyboard, b"\x1b[3~257\x7f6\r")  # Delete is ignored, and Backspace works
+        game.expect(r"Cyn \| \{'Ben': 1\}")
+        os.write(keyboard, b"k")
+        game.expect(r"Killed \w+, the host", "is now the host")
+        os.write(keyboard, b"q")
+        assert game.process.wait(DEADLINE_S) == 0
+        assert termios.tcgetattr(terminal) == before
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+
+
+def test_any_player_can_be_the_first_to_open_the_room_from_a_menu(start):
+    game = start(
+        f"input('Play? ')\n{GAME.replace('room.ready()', 'print(room.players)')}", "game.py", has_menu=True
+    )
+    game.expect(r"Ada \| Play\?", r"Ben \| Play\?", r"Cyn \| Play\?")
+    game.type("2 yes")
+    game.expect(r"Ben \| .*'Ben'", "holds only 2")
+    game.type("1 yes")
+    game.expect(r"Ada \| .*'Ben'.*'Ada'")
+
+
+def test_stuck_players_end_when_the_command_is_killed(start):
+    game = start("print('stuck')\nimport time\ntime.sleep(3600)", "-n", "2", "game.py", has_menu=True)
+    game.expect(r"Ada \| stuck", r"Ben \| stuck")
+    processes = game.descendants()
+    game.process.kill()
+    wait_for(lambda: not any(map(is_running, processes)), "the players to exit")
+    assert list(game.temporary.iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("program", "message"), [("game.py", "SyntaxError"), ("other.py", "cannot find other.py")]
+)
+def test_a_program_that_cannot_start_is_reported_once(start, program, message):
+    game = start("print(", program)
+    assert game.process.wait(DEADLINE_S) == 1
+    assert game.output.count(message) == 1
+
+
+def test_a_game_that_needs_more_players_says_how_to_get_them(start):
+    game = start(GAME.replace("= 1, 2", "= 4, 6"), "--players", "1", "game.py")
+    game.expect("A match needs 4 players or bots. For more players, pass --players 4")

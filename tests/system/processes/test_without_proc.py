@@ -1,0 +1,25 @@
+"""The portable tests pass without /proc, which macOS lacks."""
+
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+
+from tests.support.paths import ROOT
+
+HIDE_PROC = ("unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh")
+FOLDERS = ("tests/unit", "tests/integration", "tests/system/portable")
+USES_PROC = rb"/proc\b|psutil\.|import .*command_supervisor|file_system_name"
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("pattern", [USES_PROC, pytest.param(b"", marks=pytest.mark.long)], ids=["likely", "all"])
+def test_the_portable_tests_pass_with_proc_hidden(require, monkeypatch, pattern):
+    require(sys.platform == "linux" and os.geteuid() == 0, "hiding /proc needs root on Linux")
+    monkeypatch.setenv("CI", "false")  # as in the macOS job, a test may skip itself if a requirement is missing
+    portable = sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("test_*.py"))
+    files = [path for path in portable if re.search(pattern, path.read_bytes())]
+    quick = ("-m", "not slow and not long", "--hypothesis-profile=quick", "-p", "no:cacheprovider")
+    subprocess.run([*HIDE_PROC, sys.executable, "-m", "pytest", *quick, *files], cwd=ROOT, check=True)

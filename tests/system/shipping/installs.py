@@ -1,0 +1,77 @@
+"""Installs the project from each kind of source, outside the checkout, and runs two games from there."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import venv
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+from urllib.parse import urljoin
+from urllib.request import urlopen
+
+from tests.support.paths import ROOT
+from tests.support.waiting import DEADLINE_S, wait_for
+from tests.tools.lowest import PIP_INSTALL, SHOWCASE
+
+
+def check_all() -> None:
+    """Raise an exception if a distribution is invalid, or fails to install or run."""
+    with TemporaryDirectory() as temporary:
+        folder = Path(temporary)
+        tools = _environment(folder / "tools", "build", "twine")
+        _run(tools / "python", "-m", "build", "--quiet", "--outdir", folder / "dist", ROOT, cwd=folder)
+        (wheel,), (sdist,) = folder.glob("dist/*.whl"), folder.glob("dist/*.tar.gz")
+        _run(tools / "twine", "check", "--strict", wheel, sdist, cwd=folder)
+        # The git URL installs the last commit. Older versions of pip reject it without `localhost`.
+        sources = {"wheel": wheel.as_uri(), "sdist": sdist.as_uri(), "git": f"git+file://localhost{ROOT}"}
+        for name, url in sources.items():
+            print(f"--- install from {name}", flush=True)
+            programs = _environment(folder / name, f"failover[game] @ {url}")
+            _run(programs / "demo-game", *SHOWCASE[1:], cwd=folder)
+            _play_as_a_guest(programs / "python", folder / name)
+
+
+def _play_as_a_guest(python: Path, folder: Path) -> None:
+    """Run the README's game with guests, download its page, and make a move as a phone would."""
+    (source,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    (folder / "guess.py").write_text(source.replace("    min_players,", "    guests = True\n    min_players,"))
+    environment = _without_checkout() | {"FAILOVER_ROOMS": str(folder / "rooms")}
+    pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    with subprocess.Popen((python, "-u", "guess.py", "Ada"), cwd=folder, env=environment, **pipes) as game:
+        url = next(found[0].decode() for line in game.stdout if (found := re.search(rb"http://\S+", line)))
+
+        def post(request: str, **fields: object) -> Any:
+            body = json.dumps({"token": "t" * 32, **fields}).encode()
+            return json.load(urlopen(urljoin(url, f"api/{request}"), body, timeout=DEADLINE_S))
+
+        files = re.findall(r'(?:src|href)="([\w./-]+)"', urlopen(url, timeout=DEADLINE_S).read().decode())
+        assert files and all(
+            urlopen(urljoin(url, name), timeout=DEADLINE_S).read() for name in [*files, "failover.js"]
+        )
+        post("join", code=url.rpartition("/")[2], name="Ben")
+        post("call", number=1, type="ready")  # in case the guest has joined before the match started
+        wait_for(lambda: post("poll", wait=False)["state"]["phase"] == "playing")
+        reply = post("call", number=2, type="move", move="guess", match=1, arguments={"number": 0})
+        assert reply["value"] == "Higher.", reply
+        game.communicate()
+    assert game.returncode == 0
+    print("A guest has made a move.", flush=True)
+
+
+def _environment(folder: Path, *requirements: str) -> Path:
+    """Create a virtual environment, and return the folder of its programs."""
+    venv.create(folder, with_pip=True)
+    _run(folder / "bin" / "python", "-m", *PIP_INSTALL, *requirements, cwd=folder)
+    return folder / "bin"
+
+
+def _without_checkout() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+
+
+def _run(*command: str | Path, cwd: Path) -> None:
+    subprocess.run(command, cwd=cwd, env=_without_checkout(), check=True)

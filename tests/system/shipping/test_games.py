@@ -1,0 +1,97 @@
+"""Packed Python games run on a computer without Python, together with unpacked ones."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from demo_game.play import journal
+from tests.support.paths import ROOT
+from tests.support.waiting import wait_for
+from tests.system.processes.support.sidecars import FAILOVER
+from tests.system.shipping.games import Game, environment_without_python, games, run
+from tests.system.ui.support.screen import Display
+
+pytestmark = pytest.mark.long
+
+FETCH_GUEST_FILES = """\
+    from urllib.parse import urljoin
+    from urllib.request import urlopen
+
+    assert room.qr_code()
+    assert b"function connect" in urlopen(urljoin(room.url, "failover.js")).read()
+    print(urlopen(room.url).read().decode())
+"""
+
+
+def pack_and_unpack(folder: Path, *arguments: str) -> Path:
+    """Pack a game, unpack its archive elsewhere as a friend would, and return the unpacked folder."""
+    output = run(*FAILOVER, "pack", "game", *arguments, cwd=folder)
+    assert "Warning" not in output
+    (archive,) = folder.glob("dist/*.tar.gz")
+    (folder / "friend").mkdir()
+    run("tar", "--extract", "--file", archive, cwd=folder / "friend")
+    shutil.rmtree(folder / "dist")
+    (unpacked,) = (folder / "friend").iterdir()
+    return unpacked
+
+
+@pytest.fixture(scope="module")
+def hexhold(tmp_path_factory):
+    return pack_and_unpack(tmp_path_factory.mktemp("hexhold"), "demo_game", "--name", "hexhold") / "hexhold"
+
+
+def test_packed_hexhold_opens_its_window_and_joins_unpacked_players(hexhold, tmp_path):
+    def records(name, kind):
+        file = tmp_path / f"{name}.jsonl"
+        return [record for record in journal.read(file) if record["kind"] == kind] if file.exists() else []
+
+    def options(name):
+        return ("--name", name, "--data", name, "--report", f"{name}.jsonl", "--pace", "0.02")
+
+    unpacked = (sys.executable, "-m", "demo_game")
+    source = {"PYTHONPATH": str(ROOT)}
+    display = Display()
+    try:
+        with games() as started:
+            hosting = ("--players", "3", "--map", "small", "--headless", *options("Ada"))
+            started.append(Game(unpacked, tmp_path, "host", *hosting, **source))
+            ticket = wait_for(lambda: records("Ada", "ticket"), "a ticket")[0]["ticket"]
+            started.append(Game(unpacked, tmp_path, "join", ticket, "--headless", *options("Ben"), **source))
+            joining = (ticket, "--auto", "--no-sound", "--size", "960x540", *options("Cyn"))
+            started.append(Game((hexhold,), tmp_path, "join", *joining, DISPLAY=display.name))
+            wait_for(lambda: len(records("Cyn", "answer")) > 10, lambda: f"moves: {started[2].lines}")
+            assert "Hexhold" in display.run("wmctrl", "-l")
+    finally:
+        display.close()
+
+
+def test_packed_hexhold_runs_the_showcase(hexhold, tmp_path):
+    options = ("--headless", "--players", "3", "--kills", "1", "--timeout-factor", "6", "--json", "figures.json")
+    run(hexhold, "showcase", *options, cwd=tmp_path, env=environment_without_python(tmp_path))
+    figures = json.loads((tmp_path / "figures.json").read_bytes())
+    assert (len(figures["kills"]), figures["lost"], figures["doubled"]) == (1, 0, 0)
+
+
+def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(tmp_path):
+    (source,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    greeting = "import pathlib\nprint((pathlib.Path(__file__).parent / 'art' / 'title.txt').read_text())\n"
+    source = source.replace("    min_players,", "    guests, guest_page = True, 'page'\n    min_players,")
+    (tmp_path / "guess.py").write_text(greeting + source + FETCH_GUEST_FILES, encoding="utf-8")
+    (tmp_path / "page").mkdir()
+    (tmp_path / "page" / "index.html").write_text("My page")
+    (tmp_path / "art").mkdir()
+    (tmp_path / "art" / "title.txt").write_text("Guess!")
+    program = pack_and_unpack(tmp_path, "guess.py", "--data", "art", "--data", "page") / "guess"
+    environment = environment_without_python(tmp_path)
+    done = subprocess.run(
+        (program, "Ada"), env=environment, input="0\n", capture_output=True, text=True, check=True
+    )
+    assert done.stdout.startswith("Guess!\nRoom code: ") and done.stdout.endswith("Higher.\nMy page\n")
+    assert (program.parent / "_internal/failover/rooms/guests/web/index.html").is_file()

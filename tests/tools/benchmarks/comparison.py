@@ -1,0 +1,75 @@
+"""Compares the working tree with an earlier revision, and combines repeated measurements."""
+
+from __future__ import annotations
+
+import compileall
+import io
+import statistics
+import subprocess
+import zipfile
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from tests.support.paths import ROOT
+from tests.tools.benchmarks.report import Row
+
+
+def extract(revision: str, root: Path) -> Path:
+    """Fill `root` with the library of `revision` and a link to the current tests, and return it.
+
+    A child process that starts in `root` imports the old library, because `python -m` and `python -c` put the
+    working directory first on the module search path.
+    """
+    command = ["git", "archive", "--format=zip", "--end-of-options", revision, "failover"]
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
+    if archive.returncode:
+        raise click.BadParameter(archive.stderr.decode().strip(), param_hint="--baseline")
+    zipfile.ZipFile(io.BytesIO(archive.stdout)).extractall(root)
+    compileall.compile_dir(root, quiet=1)
+    (root / "tests").symlink_to(ROOT / "tests")
+    return root
+
+
+def with_baseline(rows: Sequence[Row], baseline: Sequence[Row]) -> list[Row]:
+    """Add the values that the same benchmark measured on the baseline revision."""
+    return [replace(row, baseline=old.value) for row, old in zip(rows, baseline, strict=True)]
+
+
+def medians(rows: Iterable[Row]) -> list[Row]:
+    """Combine the repetitions of each row into one row of medians."""
+    by_name = defaultdict(list)
+    for row in rows:
+        by_name[row.name].append(row)
+    return [_median_row(repetitions) for repetitions in by_name.values()]
+
+
+def _median_row(rows: list[Row]) -> Row:
+    middle = sorted(rows, key=lambda row: row.value)[len(rows) // 2]  # supplies the samples and the goal
+    return replace(
+        middle,
+        value=statistics.median(row.value for row in rows),
+        floor=_median(row.floor for row in rows),
+        baseline=_median(row.baseline for row in rows),
+        peers={peer: statistics.median(row.peers[peer] for row in rows) for peer in middle.peers},
+    )
+
+
+def _median(values: Iterable[float | None]) -> float | None:
+    measured = [value for value in values if value is not None]
+    return statistics.median(measured) if measured else None
+
+
+def ratios(rows: Iterable[Row]) -> list[Row]:
+    """Return a ratio row for each relative goal whose reference was measured in this run."""
+    result = []
+    for row in rows:
+        for reference, goal in row.relative_goals.items():
+            if divisor := {"floor": row.floor, "baseline": row.baseline, **row.peers}.get(reference):
+                baseline = row.baseline and row.baseline / divisor
+                name = f"{row.name} / {reference}"
+                result.append(Row(name=name, value=row.value / divisor, unit="x", goal=goal, baseline=baseline))
+    return result

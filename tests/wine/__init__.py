@@ -1,1 +1,0 @@
-"""Runs the project on a Windows build of CPython under Wine; see `python -m tests.wine --help`."""
