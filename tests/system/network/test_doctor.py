@@ -78,7 +78,7 @@ def start_relay(open_homes, require) -> Iterator[Callable[[Place], str]]:
 @pytest.mark.parametrize(
     ("router", "with_one", "with_two"),
     [
-        (Router.NONE, "ok: no NAT", "ok: no NAT"),
+        pytest.param(Router.NONE, "ok: no NAT", "ok: no NAT", marks=pytest.mark.long),
         (Router.CONE, "ok: probably a cone NAT", "ok: cone NAT"),
         (Router.RANDOM, "warn: probably a symmetric NAT", "warn: symmetric NAT"),
     ],

@@ -16,9 +16,10 @@ import pytest
 
 from failover.net.tickets import Ticket
 from tests.support.paths import ROOT
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Home, Place, Router
-from tests.system.network.support.miniupnpd import PROTOCOLS, miniupnpd
+from tests.system.network.support.miniupnpd import miniupnpd
 from tests.system.network.support.namespaces import ip
 
 PORT = 7777
@@ -95,7 +96,7 @@ def start(open_homes, require, tmp_path: Path) -> Iterator[Callable[..., Player]
         yield start_player
 
 
-@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize("protocol", ["UPnP", *long("PCP", "NAT-PMP")])
 def test_a_mapping_admits_a_player_from_another_home_is_renewed_and_is_removed(
     open_homes, start, tmp_path, protocol
 ):

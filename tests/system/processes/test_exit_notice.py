@@ -13,6 +13,7 @@ import pytest
 from failover import Settings
 from failover.node.hosting.watchdog_runner import POLL_INTERVAL_S
 from tests.support.instrumentation import RELAXED
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.processes.support.cluster_checks import events_of
 from tests.system.support.children import Child
@@ -84,7 +85,7 @@ def test_a_forked_child_has_no_lease_and_does_not_delay_the_notice(open_cluster,
     assert cause == "crashed"
 
 
-@pytest.mark.parametrize("action", ["exec", "close_descriptors"])
+@pytest.mark.parametrize("action", ["exec", *long("close_descriptors")])
 def test_a_closed_pipe_ends_the_watchdog_without_a_notice(open_cluster, action):
     cluster = open_cluster(3, worker=WORKER)
     host = cluster.wait_until_watched()

@@ -5,11 +5,12 @@ Whether heartbeats stay on time depends on the spare CPU, so the `flood` benchma
 
 import pytest
 
+from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.processes.programs.flooder import flood_cluster
 
 
-@pytest.mark.parametrize("has_ticket", [False, True], ids=["stranger", "leaked ticket"])
+@pytest.mark.parametrize("has_ticket", [False, *long(True)], ids=["stranger", "leaked ticket"])
 def test_a_flood_is_dropped_and_not_amplified(open_cluster, has_ticket):
     cluster = open_cluster(3)
     host = cluster.host

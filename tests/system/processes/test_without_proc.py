@@ -21,5 +21,5 @@ def test_the_portable_tests_pass_with_proc_hidden(require, monkeypatch, pattern)
     monkeypatch.setenv("CI", "false")  # as in the macOS job, a test may skip itself if a requirement is missing
     portable = sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("test_*.py"))
     files = [path for path in portable if re.search(pattern, path.read_bytes())]
-    quick = ("-m", "not slow and not long", "--hypothesis-profile=quick", "-p", "no:cacheprovider")
+    quick = ("-m", "not long", "--hypothesis-profile=quick", "-p", "no:cacheprovider")
     subprocess.run([*HIDE_PROC, sys.executable, "-m", "pytest", *quick, *files], cwd=ROOT, check=True)

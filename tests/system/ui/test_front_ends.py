@@ -10,6 +10,7 @@ from demo_game.client.seat import KICKED
 from demo_game.rules.bots import Skill
 from demo_game.table.commands import Kick, Rematch, Start, Surrender
 from demo_game.table.table import Phase
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.processes.support.hexhold_terminal import Terminal
 
@@ -67,7 +68,7 @@ def ada(tmp_path):
     client.wait_closed(DEADLINE_S)
 
 
-@pytest.mark.parametrize("front_end", [InWindow, InTerminal])
+@pytest.mark.parametrize("front_end", [InTerminal, *long(InWindow)])
 def test_a_player_joins_late_is_kicked_loses_power_rejoins_and_is_removed(front_end, ada, request, tmp_path):
     def until(condition, what):
         return wait_for(lambda: (ada.poll(), condition())[1], what)

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 from tests.system.ui.support.screen import Display
 
@@ -99,7 +100,7 @@ def test_viewer_can_kill_the_host_with_a_key(display: Display, tmp_path: Path) -
 
 
 @pytest.mark.usefixtures("blank_windows")
-@pytest.mark.parametrize("number", [signal.SIGINT, None], ids=["interrupted", "closed"])
+@pytest.mark.parametrize("number", [signal.SIGINT, *long(None)], ids=["interrupted", "closed"])
 def test_stopping_the_showcase_early_leaves_no_processes_or_windows(
     display: Display, tmp_path: Path, number: signal.Signals | None
 ) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.tiers import long
 from tests.system.ui.support.screen import HEIGHT, WIDTH, Screen, Window
 
 pytestmark = pytest.mark.usefixtures("blank_windows")
@@ -40,7 +41,7 @@ def typed(window: Window, *keys: str) -> None:
     window.keys("ctrl+u", *keys)
 
 
-@pytest.mark.parametrize("full", [False, True], ids=["window", "full screen"])
+@pytest.mark.parametrize("full", [False, *long(True)], ids=["window", "full screen"])
 def test_names_are_typed_with_dead_keys_and_the_compose_key(window: Window, full: bool) -> None:
     if full:
         window.keys("F11")

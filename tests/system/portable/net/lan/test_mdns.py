@@ -8,7 +8,6 @@ import threading
 from pathlib import Path
 from typing import Any
 
-import psutil
 import pytest
 import trio
 import zeroconf
@@ -19,6 +18,7 @@ from failover.net.lan.mdns import DISCOVERED_MAX, VALUE_SIZE_MAX, Networks, Zero
 from failover.node.discovery.lan_search import MISSING_S
 from tests.support.tally import Tally
 from tests.support.waiting import DEADLINE_S, until
+from tests.system.support.ports import free_ports
 
 
 async def heard(board: ZeroconfMdns, what: bytes) -> None:
@@ -119,8 +119,7 @@ async def test_two_members_that_both_moved_find_each_other(tmp_path: Path) -> No
         ticket = await ada.invite()
         async with failover.open_member(Tally(), storage=files[1], ticket=ticket, bind="127.0.0.1") as bob:
             ports += [ada.address.port, bob.address.port]
-    taken = {each.laddr.port for each in psutil.net_connections("udp") if each.laddr} | set(ports)
-    new = [port for port in range(20_000 + os.getpid() % 10_000, 40_000) if port not in taken][:2]
+    new = [port for port in free_ports(4) if port not in ports]
     async with (
         failover.open_member(Tally(), storage=files[0], bind="127.0.0.1", port=new[0]) as ada,
         failover.open_member(Tally(), storage=files[1], bind="127.0.0.1", port=new[1]) as bob,
