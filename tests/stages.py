@@ -46,7 +46,8 @@ SCENARIOS = (
     "rooms/test_updates.py::test_a_room_from_a_released_version_gains_a_new_field",
 )
 """The integration tests that the quick tier includes."""
-CHEAP = ("-m", "not slow and not long", "--hypothesis-profile=quick")
+# Hypothesis marks the property tests itself.
+CHEAP = ("-m", "not slow and not long and not hypothesis")
 QUICK_TESTS = (
     "pytest",
     *CHEAP,

@@ -668,6 +668,8 @@ class Core:
                 self._candidate_role.reset_timer(now)
             case InstallSnapshot():
                 follower_role.on_snapshot(sender, message)
+            case _:
+                assert_never(message)
 
     def _on_vote_request(self, candidate: MemberId, request: VoteRequest, now: float) -> None:
         """Grant or refuse a vote (Raft paper, §5.2 and 5.4.1), and respond once the term and vote are durable."""

@@ -51,11 +51,11 @@ def _of_macos() -> bytes | None:
     return None if failed or not any(found) else bytes(found)
 
 
-def _of_windows() -> bytes | None:
-    """Read the MachineGuid that Windows generates during installation."""
-    if sys.platform == "win32":
+if sys.platform == "win32":
+
+    def _of_windows() -> bytes | None:
+        """Read the MachineGuid that Windows generates during installation."""
         access = winreg.KEY_READ | winreg.KEY_WOW64_64KEY
         with winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, r"SOFTWARE\Microsoft\Cryptography", 0, access) as key:
             text, _ = winreg.QueryValueEx(key, "MachineGuid")
         return text.encode() if isinstance(text, str) and text else None
-    return None

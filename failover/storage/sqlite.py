@@ -312,7 +312,7 @@ class SqliteStorage:
         # If the rows add up to more than the byte budget, read them one by one until the budget is used up.
         # Reading rows one by one is slow, but only large rows can exceed the budget, so few rows are read.
         if total_size > budget:
-            for index, size in self._connection().execute(rows, bounds):
+            for index, size in self._connection().execute(rows, bounds):  # pragma: no branch
                 upto, budget = index, budget - size
                 if budget <= 0:
                     break

@@ -34,6 +34,6 @@ def long(*values: Any) -> list[Any]:
 def examples(count: int) -> int:
     """Return `max_examples` for a property test that tries `count` examples in CI.
 
-    The number follows the Hypothesis profile, so the quick tier tries fewer and the `explore` profile more.
+    The number follows the Hypothesis profile, so the `quick` profile tries fewer and `explore` more.
     """
     return count * hypothesis.settings().max_examples // hypothesis.settings.get_profile("default").max_examples

@@ -8,13 +8,12 @@ import subprocess
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from tests.stages import CHEAP
 from tests.support.paths import ROOT
 
 LOCK_FILE = ROOT / ".ci" / "constraints.txt"
 PIP_INSTALL = ("pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
 SHOWCASE = ("demo_game", "showcase", "--headless", "--plain", "--kills", "1", "--rounds", "6")
-STORAGE_ARGUMENTS = (*CHEAP, "tests/unit/storage", "tests/system/portable/storage")
+STORAGE_ARGUMENTS = ("--hypothesis-profile=quick", "tests/unit/storage", "tests/system/portable/storage")
 """Selects the storage tests. Some kill a process, but none depends on timing."""
 
 

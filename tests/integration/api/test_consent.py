@@ -9,11 +9,11 @@ import trio
 
 import failover
 from failover import GenerationMet, QuorumLost, Rejoined, Stopped
-from failover.messages import JOINER_KINDS, LineageWithLogEnds
+from failover.messages import JOINER_KINDS, Lineage, LineageWithLogEnds
 from failover.node.bootstrap import archives
 from failover.node.runtime.disk_writer import InlineWriter
 from failover.raft.messages import AppendEntries
-from failover.state.log_records import TERMS_MAX
+from failover.state.log_records import TERMS_MAX, Ancestor, NewGeneration
 from tests.support.waiting import until
 from tests.support.world import Air, Ledger, World, crash, host_of, settled, voters
 
@@ -314,3 +314,48 @@ async def test_a_game_that_cannot_be_archived_is_not_given_up(game, monkeypatch)
     ben = await game.restart(ben)
     await ben.member.read_barrier()
     assert ben.member.state[-1] == b"played"
+
+
+async def test_a_command_that_arrives_during_the_decision_to_leave_cancels_it(game, monkeypatch):
+    ada, ben = await game.start(2)
+    for each in (ada, ben):
+        await game.go_alone(each)
+    await ada.member.request(b"played")
+    histories = ben.member._parts.meetings._histories
+    theirs = Lineage(ada.member._parts.generations.lineage(), has_host=True)
+    outdated = histories.compare(theirs, 0, ())
+    assert not outdated.needs_consent
+
+    await ben.member.request(b"just in time")
+    monkeypatch.setattr(histories, "compare", lambda *_: outdated)  # as if another thread had appended it
+    game.cut.clear()
+    await until(lambda: is_split(ben), 60)
+    assert not ben.events(Stopped)
+
+
+async def test_a_snapshot_that_is_being_installed_counts_as_play(game, monkeypatch):
+    ada, ben = await game.start(2)
+    for each in (ada, ben):
+        await game.go_alone(each)
+    parts = ben.member._parts
+    theirs = Lineage(ada.member._parts.generations.lineage(), has_host=True)
+    assert not parts.meetings._histories.compare(theirs, 0, ()).needs_consent
+    with monkeypatch.context() as patch:
+        patch.setattr(parts.replica, "applied_index", 1000)  # the state is restored before the log is replaced
+        assert parts.meetings._histories.compare(theirs, 0, ()).needs_consent
+
+
+async def test_a_report_of_no_generation_or_of_the_current_one_is_ignored(game):
+    ada, ben = await game.start(2)
+    for line in ((), ben.member._parts.generations.lineage()):
+        ada.member._parts.meetings.on_lineage(ben.member.id, Lineage(line, has_host=True))
+    with pytest.raises(failover.UsageError, match="not met any of its members"):
+        ada.member.rejoin(ben.member.status().generation)
+
+
+async def test_a_fork_without_terms_is_no_evidence_of_where_its_founder_left(game):
+    [ada] = await game.start(1)
+    generations = ada.member._parts.generations
+    parent = Ancestor(b"p" * 16, 7, ())
+    generations._record_fork(NewGeneration(b"g" * 16, ada.member.id, parent))
+    assert not generations.departures_from(parent.generation)

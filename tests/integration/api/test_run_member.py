@@ -132,3 +132,29 @@ async def test_leaving_returns_normally_although_it_stops_the_member(world):
     for _ in range(8):  # the order in which trio runs the tasks after the stop is random
         await Guest(world, await ada.member.invite()).run(main)
     assert len(has_left) == 8
+
+
+async def test_without_a_main_function_the_member_runs_until_it_is_removed(world):
+    [ada] = await world.cluster(1)
+    guest = Guest(world, await ada.member.invite())
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(failover.run_member, guest.open, None, guest.events.append)
+        await until(lambda: voters(ada) == 2)
+        [other] = [each.member for each in ada.member.status().members if each.member != ada.member.id]
+        await ada.member.remove(other)
+    assert isinstance(guest.events[-1], failover.Stopped)
+
+
+async def test_the_last_event_is_delivered_if_main_notices_the_stop_first(world, nursery, monkeypatch):
+    _, never_ready = trio.open_memory_channel(0)
+    monkeypatch.setattr(failover.Member, "events", lambda _: never_ready)  # the reader always loses the race
+    error = failover.StorageFailed("the disk is gone")
+
+    async def stop_and_fail(member):
+        await trio.sleep(1)
+        member._lifecycle.stop(error)
+        member.check_open()
+
+    _, guest = await start(world, nursery, stop_and_fail)
+    await until(lambda: guest.outcome is error)
+    assert guest.events[-1].error is error

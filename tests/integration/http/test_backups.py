@@ -181,3 +181,18 @@ def test_recover_acts_only_after_the_risk_is_confirmed(run, monkeypatch, loss, a
     monkeypatch.setattr(recovery, "Client", lambda *_, **__: SimpleNamespace(fetch=fetch))
     result = run("recover", *arguments, typed=typed)
     assert posts == posted and result.exit_code == (0 if posted else 1)
+
+
+def test_an_empty_chunk_lets_other_tasks_run_and_does_not_end_the_backup():
+    header = BackupHeader(7, 3, 0, 1, 1, "")
+    chunks = list(encode_backup(header, [b"one", b"", b"two"]))
+    assert b"" in chunks
+    assert b"".join(chunks) == b"".join(encode_backup(header, [b"one", b"two"]))
+
+
+def test_the_backup_of_another_application_is_refused(tmp_path):
+    chunks = encode_backup(BackupHeader(7, 3, 0, 1, 1, "chess"), ServiceMachine().snapshot())
+    (tmp_path / "backup").write_bytes(b"".join(chunks))
+    with pytest.raises(failover.UsageError, match="another application, 'chess'"):
+        failover.restore_backup(ServiceMachine(), tmp_path / "backup", storage=tmp_path / "member.db")
+    assert not (tmp_path / "member.db").exists()

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import errno
+import io
 from collections.abc import Iterable
+from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
 
@@ -12,6 +15,8 @@ import trio
 import failover
 from failover.ids import MemberId
 from failover.net.transfers.protocol import MemorySource, SnapshotSource
+from failover.node.recovery import snapshots
+from failover.node.recovery.replay import replay_storage
 from failover.storage.memory import MemoryStorage
 from tests.support.tally import Tally, member
 from tests.support.waiting import until
@@ -137,3 +142,90 @@ async def test_calls_that_need_a_host_time_out_without_one() -> None:
         for call in (alone.leave, alone.invite, lambda: alone.remove(founder.id)):
             with trio.fail_after(2), pytest.raises(failover.OutcomeUnknown):
                 await call()
+
+
+async def fill_log(host):
+    """Commit so many commands that a joiner needs a snapshot."""
+    for number in range(50):
+        await host.request(str(number).encode())
+    await trio.sleep(1)
+
+
+def replaced_snapshot(storage):
+    yield b"the start"
+    raise failover.StorageFailed("the snapshot was replaced")
+
+
+@pytest.mark.parametrize(
+    ("fault", "warning"),
+    [
+        (patch("failover.net.peers.SNAPSHOT_SIZE_MAX", 1), "cannot send the snapshot"),
+        (patch.object(snapshots.Spool, "write", side_effect=OSError(errno.ENOSPC, "Disk full")), "Disk full"),
+        (patch.object(MemoryStorage, "read_snapshot", replaced_snapshot), None),
+        (patch.object(MemoryStorage, "snapshot_meta", return_value=None), None),
+    ],
+    ids=["too large", "full disk", "replaced", "missing"],
+)
+async def test_a_host_that_cannot_send_its_snapshot_keeps_running_and_retries(fault, warning, caplog) -> None:
+    joined = []
+
+    async def join(ticket):
+        async with member(ticket=ticket, settings=SOON) as newcomer:
+            joined.append(newcomer.state)
+
+    async with member(found=True, settings=SOON) as founder, trio.open_nursery() as nursery:
+        await fill_log(founder)
+        with fault:
+            nursery.start_soon(join, await founder.invite())
+            await trio.sleep(2)
+            await founder.request(b"meanwhile")
+            assert not joined
+            assert warning is None or warning in caplog.text
+        assert await until(lambda: joined) == [founder.state]
+
+
+async def test_each_copy_of_a_sent_snapshot_is_kept_for_its_full_time_and_then_dropped(monkeypatch) -> None:
+    monkeypatch.setattr(snapshots, "COPY_KEPT_S", 4.0)
+    async with member(found=True, settings=SOON) as founder:
+        sender = founder._parts.snapshots
+        for _ in range(2):
+            await fill_log(founder)
+            newest = await sender._get_copy()
+        await trio.sleep(3.9)  # the time of the first copy has passed
+        assert await sender._get_copy() is newest
+        await trio.sleep(0.2)
+        assert sender._copy is None
+
+
+async def test_a_received_snapshot_supersedes_one_that_is_still_being_taken() -> None:
+    storage = MemoryStorage()
+    async with member(found=True, storage=storage, settings=SOON) as alone:
+        await fill_log(alone)
+        received = storage.snapshot_meta()
+        content = io.BytesIO(b"".join(storage.read_snapshot()))
+        with patch.object(
+            alone._parts.replica, "snapshot", return_value=iter([bytes(snapshots.CHUNK_SIZE)] * 100)
+        ) as taken:
+            alone._parts.snapshots.take()
+            await trio.lowlevel.checkpoint()
+            await trio.lowlevel.checkpoint()
+            alone._parts.snapshots.keep(received, content)
+            await until(lambda: content.closed)
+        assert list(taken.return_value), "the superseded snapshot was serialized to its end"
+        assert storage.snapshot_meta() == received
+
+
+async def test_a_replay_skips_an_empty_or_foreign_storage_and_reports_an_unreadable_snapshot(tmp_path) -> None:
+    path = tmp_path / "a.db"
+    assert replay_storage(Tally(), path) is None
+    async with member(found=True, storage=path, settings=SOON) as alone, member(found=True) as stranger:
+        await fill_log(alone)
+        own_ticket = await alone.invite()
+        foreign_ticket = await stranger.invite()
+    assert replay_storage(Tally(), path, own_ticket) == 1
+    assert replay_storage(Tally(), path, foreign_ticket) is None
+
+    with closing(failover.SqliteStorage(path)) as storage:
+        storage.save_snapshot(storage.snapshot_meta(), [b"\1\0\0\0\x80"], replaces_log=False)
+    with pytest.raises(failover.StorageCorrupt, match="cannot read the storage's snapshot"):
+        replay_storage(Tally(), path)

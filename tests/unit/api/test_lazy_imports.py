@@ -58,6 +58,7 @@ def run_in_member(body: str) -> str:
     return run(OPEN_MEMBER.format(body=textwrap.indent(textwrap.dedent(body), " " * 8)))
 
 
+@pytest.mark.slow
 def test_an_in_memory_member_does_not_load_optional_features():
     loaded = set(run_in_member("await member.request(b'a=b'); print(*set(sys.modules) - preloaded)").split())
     assert "failover.member" in loaded

@@ -53,6 +53,7 @@ def missing(before: Any, now: Any, where: str) -> Iterator[str]:
         yield from (f"{where}: {why}" for why in breaks(before, now))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
 def test_the_api_of_every_release_is_still_available(release):
     before = json.loads(release.read_text(encoding="utf-8"))

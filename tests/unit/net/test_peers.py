@@ -98,6 +98,7 @@ def test_simultaneous_initiations_yield_a_working_channel(delay_s):
     assert alice.peers.is_connected(bob.member) and bob.peers.is_connected(alice.member)
 
 
+@pytest.mark.slow
 def test_members_connect_over_a_lossy_network():
     for seed in range(20):
         network = Network(seed, loss=0.4, duplicates=0.2, jitter_s=0.05)
@@ -185,6 +186,7 @@ def test_an_idle_pair_sends_little_and_stays_connected():
     assert {data[0] for data, _, _ in network.log} == {4}
 
 
+@pytest.mark.slow
 def test_rekeying_loses_no_messages():
     network = Network(delay_s=0.05)
     alice, bob = pair(network)

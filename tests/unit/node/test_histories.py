@@ -1,10 +1,11 @@
-"""Tests `shared_index`, which finds the log prefix that is certain to be shared with another generation."""
+"""What is certain when a log is compared with that of another generation."""
 
 from __future__ import annotations
 
 import failover
-from failover.node.recovery.histories import shared_index
+from failover.node.recovery.histories import _is_up_to_date, common_ancestor, last_confirmable, shared_index
 from failover.state.log_records import Ancestor, TermEnd
+from tests.unit.raft.support.harness import A, B, Bench, C, entry, meta
 
 
 def test_entries_are_shared_only_up_to_the_reported_end_of_their_term() -> None:
@@ -22,3 +23,20 @@ def test_entries_are_shared_only_up_to_the_reported_end_of_their_term() -> None:
     assert upto((30, 3), (45, 5)) == 40
     assert upto((10, 2), (35, 4)) == 0, "the other log's terms before index 30 are unknown"
     assert upto((30, 3), (31, 4), (32, 4)) == 30
+
+
+def test_nothing_is_shared_if_the_fork_is_older_than_both_lineages() -> None:
+    terms = (TermEnd(5, 40),)
+    shared = common_ancestor([Ancestor(b"a" * 16, 40, terms)], [Ancestor(b"b" * 16, 40, terms)])
+    assert shared_index(terms, shared) == 0
+    assert not _is_up_to_date(shared, Bench(A).core.log)
+
+
+def test_departures_before_the_snapshot_do_not_prove_that_later_entries_are_unconfirmed() -> None:
+    log = Bench(A, snapshot=meta(10, 1, at=8), log=[entry(11, 1)]).core.log
+
+    def after_departures_at(index):
+        return last_confirmable(log, 0, A, [failover.LogEnd(member, b"g" * 16, 1, index) for member in (B, C)])
+
+    assert after_departures_at(10) == 10
+    assert after_departures_at(5) == 11

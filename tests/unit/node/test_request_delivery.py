@@ -35,7 +35,7 @@ from failover.state.log_records import RECORDS
 from failover.state.replica import Replica
 from failover.testing.simulation.trio_runs import deterministic_runs
 from tests.support.tally import A, context_of, new_replica
-from tests.support.tiers import by_tier
+from tests.support.tiers import long_after
 
 TERMS = 12
 CALLS = 150
@@ -260,8 +260,9 @@ def check(world: Edges) -> Counter[str]:
     return seen
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("closes", [False, True])
-@pytest.mark.parametrize("seed", by_tier(1, range(SEEDS)))
+@pytest.mark.parametrize("seed", long_after(2, range(SEEDS)))
 def test_each_callers_outcome_matches_what_was_applied(seed, closes):
     seen = check(play(seed, closes=closes))
     assert seen["reply"] > 20

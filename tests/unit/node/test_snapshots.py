@@ -9,12 +9,12 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import IO, cast
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
 from failover.ids import LogIndex
-from failover.node.recovery.snapshots import BACKLOG_MAX, CHUNK_SIZE, IN_MEMORY_MAX, FileSink, Spool
+from failover.node.recovery.snapshots import BACKLOG_MAX, CHUNK_SIZE, IN_MEMORY_MAX, FileSink, Spool, _blocks
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
 from failover.storage.sqlite import SqliteStorage
@@ -136,3 +136,24 @@ def test_spooling_a_snapshot_needs_no_temporary_directory(
         spool.write(bytes(IN_MEMORY_MAX + 1))
         assert spool.tell() == IN_MEMORY_MAX + 1
     storage.close()
+
+
+def test_a_temporary_file_that_loses_its_end_fails_the_transfer() -> None:
+    disk = LateDisk()
+    sink = FileSink(disk.run, MemoryStorage())
+    for offset in (CHUNK_SIZE, 0):  # out of order, so that the file must be read again
+        sink.write(offset, bytes(CHUNK_SIZE))
+        disk.catch_up()
+    sink._file.truncate(CHUNK_SIZE)
+    sink.finish(hashlib.sha256(bytes(2 * CHUNK_SIZE)).digest())
+    disk.catch_up()
+    with pytest.raises(OSError, match="truncated"):
+        sink.outcome()
+
+
+@pytest.mark.parametrize("sizes", [[CHUNK_SIZE - 1], [CHUNK_SIZE], [CHUNK_SIZE, 1]], ids=str)
+def test_a_snapshot_is_written_in_full_blocks_and_a_nonempty_rest(sizes) -> None:
+    writer = Mock()
+    for step in _blocks(iter([bytes(sum(sizes))]), lambda: 0.0):
+        step(writer)
+    assert [len(call.args[0]) for call in writer.add.call_args_list] == sizes

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from failover.ids import LogIndex, Term
 from failover.raft.effects import StopReason
 from failover.raft.membership import Membership
@@ -159,6 +161,7 @@ def test_a_leader_whose_entries_never_arrive_steps_down():
     assert leader.core._leader_role is None and leader.stops == [StopReason.LEASE_LOST]
 
 
+@pytest.mark.slow
 def test_a_leader_whose_followers_wait_for_their_disks_stays():
     leader = Bench(A).lead()
     leader.propose()
@@ -166,6 +169,7 @@ def test_a_leader_whose_followers_wait_for_their_disks_stays():
     assert leader.core.role is Role.LEADER and not leader.stops
 
 
+@pytest.mark.slow
 def test_a_leader_stays_while_its_follower_is_receiving_a_snapshot():
     leader = Bench(A).lead()
     leader.propose()
@@ -174,12 +178,14 @@ def test_a_leader_stays_while_its_follower_is_receiving_a_snapshot():
     assert leader.core.role is Role.LEADER
 
 
+@pytest.mark.slow
 def test_a_leader_with_nothing_to_commit_stays():
     leader = Bench(A).lead()
     answer_without_entries(leader, 30.0, reaches=0)
     assert leader.core.role is Role.LEADER
 
 
+@pytest.mark.slow
 def test_stepping_down_without_effect_backs_off():
     """No other member can be elected, because only this leader has the newest entries."""
     leader = Bench(A).lead()

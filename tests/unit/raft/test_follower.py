@@ -358,3 +358,9 @@ def test_an_append_with_non_consecutive_entries_is_ignored(entries):
     assert bench.terms == [1] and bench.core.term == 1
     assert not bench.sent
     assert bench.get(A, append(2, (1, 1), 2, 2)).terms == [1, 2, 2]
+
+
+def test_a_buffered_append_that_does_not_match_the_log_is_not_acknowledged():
+    bench = follower(1).get(A, append(3, (2, 3), 3)).get(A, append(3, (1, 1), 2))
+    assert bench.terms == [1, 2]
+    assert bench.last(AppendResponse).index == 2

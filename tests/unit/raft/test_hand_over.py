@@ -18,6 +18,7 @@ from failover.raft.messages import (
     HandOver,
     Heartbeat,
     HeartbeatResponse,
+    InstallSnapshot,
     PreVoteRequest,
     PreVoteResponse,
     Release,
@@ -543,3 +544,18 @@ def test_others_can_be_elected_if_the_hand_over_message_never_arrives():
     leader.at(leader.now + 0.3)
     assert leader.core.role is not Role.LEADER
     assert leader.get(C, pre_vote(9)).last(PreVoteResponse).granted
+
+
+@pytest.mark.parametrize(("reachable", "stops"), [((B, C), [StopReason.HANDED_OVER]), ((B,), [])])
+def test_a_host_resigns_only_if_the_others_can_elect_a_successor_without_it(reachable, stops):
+    leader = Bench(A).lead().keep_lease(2.0, *reachable)
+    leader.core.resign_if_replaceable(leader.now)
+    assert leader.round().stops == stops
+
+
+def test_a_target_that_is_installing_a_snapshot_campaigns_only_on_a_later_retransmission():
+    target = Bench(B).oversleep(FAR).get(A, InstallSnapshot(Term(2), LogIndex(9), Term(2), THREE, LogIndex(1), 0))
+    message = HandOver(Term(2), Release(A, Term(2)))
+    assert not target.get(A, message).take(VoteRequest)
+    target.core.on_snapshot_installed(target.now)
+    assert target.round().get(A, message).take(VoteRequest)

@@ -348,6 +348,7 @@ def test_by_default_a_healthy_host_does_not_hand_over_to_a_fitter_member():
     assert hosts_over(table, 20.0) == [A]
 
 
+@pytest.mark.slow
 def test_a_host_hands_over_to_a_clearly_fitter_voter_after_a_delay():
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 50, B: 114, C: 60})
     assert hosts_over(table, 4.5) == [A], "the host was elected too recently"
@@ -359,6 +360,7 @@ def test_a_slightly_fitter_voter_causes_no_host_migration():
     assert hosts_over(table, 20.0) == [A]
 
 
+@pytest.mark.slow
 def test_a_brief_fitness_advantage_causes_no_host_migration():
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 50, B: 60, C: 60})
     assert hosts_over(table, 10.0) == [A]
@@ -369,6 +371,7 @@ def test_a_brief_fitness_advantage_causes_no_host_migration():
         assert hosts_over(table, 1.0) == [A]
 
 
+@pytest.mark.slow
 def test_migrations_are_rate_limited_when_hosting_lowers_fitness():
     """A new host stays for its cooldown period, regardless of fitness scores."""
     table = with_hints(cluster_of(A, B, C, timing=WILLING), {A: 200, B: 200, C: 1})

@@ -357,3 +357,17 @@ def test_a_ceiling_of_zero_can_be_raised():
     assert promise.grant(Term(1), 0.075, 0.0) == 0.0, "nothing is promised before the ceiling is durable"
     promise.on_ceiling_stored()
     assert promise.grant(Term(1), 0.075, 0.0) == 0.075
+
+
+def test_only_the_host_can_reserve_a_lease():
+    for bench in (Bench(A), Bench(A).win()):
+        assert bench.core.reserve_lease(bench.now) == -math.inf
+
+
+def test_a_reservation_never_outlasts_the_wait_that_is_on_disk():
+    leader = Bench(A, ceiling=0.01).lead()
+    leader.disk_is_slow = True
+    stored_limit = leader.now + LEASE_FRACTION * 0.01
+    assert leader.core.reserve_lease(leader.now) == stored_limit
+    assert leader.round().core.reserve_lease(leader.now) == stored_limit
+    assert leader.finish_writes().core.reserve_lease(leader.now) > stored_limit

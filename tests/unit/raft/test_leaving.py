@@ -9,7 +9,7 @@ from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, HeartbeatResponse, PreVoteRequest
 from tests.simulation.support.core.member import SimulatedMember
 from tests.simulation.support.core.simulation import CoreSimulation
-from tests.support.tiers import by_tier, long
+from tests.support.tiers import by_tier, long, long_after
 from tests.unit.raft.support.harness import FAR, THREE, TIMING, A, B, Bench, C, D, beat, entry, log_of
 
 PLAYS_ON_WITHIN_S = 5.0
@@ -58,7 +58,8 @@ def up(simulation: CoreSimulation) -> list[SimulatedMember]:
     return [member for member in simulation.members.values() if member.alive]
 
 
-@pytest.mark.parametrize("players", by_tier(4, range(1, 11)))
+@pytest.mark.slow
+@pytest.mark.parametrize("players", long_after(8, range(1, 11)))
 @pytest.mark.parametrize("who", ["host", "last", "host and last in turn"])
 def test_clusters_of_every_size_stay_available_as_members_leave_one_by_one(players, who):
     simulation = game(players)
@@ -81,7 +82,8 @@ def test_the_cluster_stays_available_when_members_leave_at_the_same_time(seed):
     plays_on(simulation)
 
 
-@pytest.mark.parametrize("players", by_tier(2, range(4, 11)))
+@pytest.mark.slow
+@pytest.mark.parametrize("players", long_after(4, range(4, 11)))
 @pytest.mark.parametrize("seed", [0, *long(1, 2)])
 def test_consecutive_crashes_are_survived_while_two_members_remain(players, seed):
     """Four members suffer two consecutive crashes, of the host or of any other member."""
@@ -123,6 +125,7 @@ def test_three_members_survive_one_crash():
     plays_on(simulation)
 
 
+@pytest.mark.slow
 def test_a_returning_member_regains_its_vote_if_that_improves_fault_tolerance():
     simulation = game(5)
     gone = [member for member in up(simulation) if member is not simulation.host()][:2]

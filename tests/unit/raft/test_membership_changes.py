@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.membership import Membership
 from failover.raft.messages import (
@@ -213,3 +215,16 @@ def test_demoted_voters_become_learners_when_the_joint_membership_ends():
     assert C in leader.core.log.membership.learners_next
     answer(leader, B, C)
     assert leader.core.log.membership.learners == {C}
+
+
+@pytest.mark.parametrize(
+    ("membership", "reason"),
+    [
+        (Membership(frozenset((A, B, C))), ""),
+        (Membership(frozenset((B, C)), outgoing=frozenset((A, B, C))), "its membership is ending"),
+        (Membership(frozenset((A, B, C)), witnesses=frozenset((A,))), "a witness has no application"),
+    ],
+)
+def test_neither_a_departing_member_nor_a_witness_may_continue_alone(membership, reason):
+    member = Bench(A, log=log_of(1, membership=membership)).at(FAR)
+    assert member.core.recovery_blocker(member.now) == reason

@@ -187,3 +187,11 @@ def test_each_read_result_is_reported_once():
     number = ask(leader)
     leader.answer_heartbeats(B, C)
     assert leader.reads == [ReadAnswer(number, leader.core.commit_index)]
+
+
+def test_a_response_to_a_heartbeat_that_was_never_sent_confirms_no_read():
+    leader = Bench(A).lead()
+    leader.core.read(leader.now)
+    leader.round().get(B, HeartbeatResponse(leader.core.term, 1000, 0.075, leader.core.log.last_index))
+    assert leader.reads == []
+    assert leader.keep_lease(0.05, B).reads

@@ -14,7 +14,9 @@ from failover.raft.messages import (
     HeartbeatResponse,
     PreVoteResponse,
     ReleaseNotice,
+    VoteResponse,
 )
+from failover.raft.status import Role
 from failover.raft.timing import Timing
 from tests.unit.raft.support.cluster import Cluster, cluster_of
 from tests.unit.raft.support.harness import A, B, Bench, C, D, E, beat, log_of, pre_vote
@@ -205,3 +207,10 @@ def test_responses_to_earlier_heartbeats_do_not_acknowledge_for_a_restarted_memb
     leader.lead().core.on_member_restarted(B)
     leader.answer_heartbeats(B, B, B).sent.clear()
     assert leader.at(leader.now + 2 * DEFAULT.heartbeat_s).take(ExitCommitment, B)
+
+
+def test_a_release_notice_does_not_restart_a_vote_in_progress():
+    candidate = Bench(A).stand().get(B, PreVoteResponse(Term(1), Term(2), granted=True))
+    candidate.get(C, ReleaseNotice(Term(2), crashed=True))
+    candidate.get(B, VoteResponse(Term(2), Term(2), granted=True))
+    assert (candidate.core.role, candidate.core.term) == (Role.LEADER, 2)

@@ -14,7 +14,22 @@ from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, InstallSnapshot
 from failover.raft.progress import RETRANSMIT_MAX_S
 from failover.raft.timing import Timing
-from tests.unit.raft.support.harness import FAR, THREE, TIMING, A, B, Bench, C, append, beat, entry, log_of, meta
+from tests.unit.raft.support.harness import (
+    FAR,
+    THREE,
+    TIMING,
+    A,
+    B,
+    Bench,
+    C,
+    D,
+    append,
+    beat,
+    entry,
+    log_of,
+    meta,
+    vote,
+)
 
 SMALL = replace(TIMING, snapshot_entries=10, kept_entries=3)
 NONE_KEPT = replace(TIMING, snapshot_entries=10, kept_entries=0)
@@ -460,3 +475,20 @@ def test_a_download_that_never_ends_retains_at_most_kept_bytes():
         commit_and_compact(leader)
         assert log.size_between(log.base_index, log.snapshot_index) <= 3_000
     assert log.base_index == log.snapshot_index
+
+
+def test_a_snapshot_is_installed_but_not_acknowledged_if_its_leader_was_deposed_meanwhile():
+    bench = Bench(B).oversleep(FAR).get(A, install(2, 9, 2))
+    bench.oversleep(2 * FAR).get(C, vote(3)).sent.clear()
+    assert finish_install(bench).core.commit_index == 9
+    assert bench.take(AppendResponse) == []
+
+
+@pytest.mark.parametrize("arrived", [False, True])
+def test_a_transfer_that_outlives_its_leader_or_its_recipient_is_ignored(arrived):
+    deposed = probe_behind(compacted_leader()).get(B, beat(9))
+    for bench, recipient in ((deposed, C), (compacted_leader(), D)):
+        bench.sent.clear()
+        bench.snapshots_sent.clear()
+        bench.core.on_snapshot_sent(recipient, bench.now, arrived=arrived)
+        assert bench.round().sent == bench.snapshots_sent == []

@@ -15,6 +15,7 @@ from failover.raft.messages import (
     PreVoteResponse,
     VoteResponse,
 )
+from failover.raft.status import Role
 from failover.raft.survivor import UNANSWERED_MAX
 from failover.raft.timing import Timing
 
@@ -85,3 +86,20 @@ def test_a_commitment_is_repeated_with_backoff_and_only_briefly_for_a_peer_witho
     core.receive(B, PeerCommitment(2, 1, b"", 0), NOW)
     core.take_effects(NOW)
     assert commitments_sent_during(core, 100) == [1, 2, 4, 8, 16, 32, 64]
+
+
+def test_a_leader_whose_successor_crashes_during_a_hand_over_continues_in_a_new_term():
+    core = leader_of_two()
+    core.receive(B, PeerCommitment(2, 1, sha256(SECRET).digest(), 1), NOW)
+    core.hand_over(B, NOW)
+    assert core.take_effects(NOW).stop_host is not None
+    core.on_host_stopped(NOW)
+    assert core.receive_exit_notice(SECRET, NOW)
+    assert core.role is not Role.LEADER
+
+    for now in (NOW + 1, NOW + 2, NOW + 3):
+        core.tick(now)
+        while (write := core.take_effects(now).write) is not None:
+            core.on_stored(write.number, now)
+    assert (core.role, core.log.membership.voters) == (Role.LEADER, {A})
+    assert core.term > 2

@@ -65,6 +65,7 @@ new SidecarGame().start([]);
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("node") is None, reason="Node.js is not installed")
 @pytest.mark.parametrize(("platform", "detached"), [("win32", True), ("linux", False)])
 def test_node_detaches_the_sidecar_on_windows_so_that_it_can_hand_over(platform, detached):

@@ -46,6 +46,7 @@ def test_inspecting_an_open_file_raises_and_leaves_it_usable(path, filled, sampl
     assert inspect_storage(path).last == 21
 
 
+@pytest.mark.slow
 def test_inspection_reads_a_write_ahead_log_left_by_a_crash_without_changing_it(path):
     script = """
 import os, sys
@@ -83,3 +84,9 @@ def test_a_text_file_is_refused(path):
     path.write_text("a shopping list")
     with pytest.raises(StorageCorrupt):
         inspect_storage(path)
+
+
+def test_the_location_is_unknown_if_the_file_does_not_record_it(path, filled):
+    filled._connection().execute("DELETE FROM record WHERE name = 'place'")
+    filled.close()
+    assert inspect_storage(path).place == "unknown"

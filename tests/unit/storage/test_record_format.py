@@ -14,6 +14,7 @@ from failover.raft.effects import HardState, SnapshotMeta
 from failover.raft.membership import Membership
 from failover.storage import record_format as records
 from failover.storage.contract import Identity
+from failover.storage.file_location import unpack_location_untrusted
 
 ids = st.binary(min_size=32, max_size=32).map(MemberId)
 numbers = st.integers(0, records.INTEGER_MAX)
@@ -106,3 +107,15 @@ def test_the_record_checksum_detects_a_wrong_name_or_a_flipped_bit(record, data)
     for wrong, name in ((changed, "name"), (sealed, "other"), (sealed[:-1], "name"), (None, "name")):
         with pytest.raises(MalformedBytes):
             records.unseal_untrusted(wrong, name)
+
+
+@pytest.mark.parametrize("last_index", [0, 2**63], ids=["before its membership", "too large for SQLite"])
+def test_a_snapshot_with_an_impossible_index_is_malformed(samples, last_index):
+    packed = records.pack_snapshot(samples.meta(5), 0, 1)
+    with pytest.raises(MalformedBytes, match="out of range"):
+        records.unpack_snapshot_untrusted(last_index.to_bytes(8, "big") + packed[8:])
+
+
+def test_a_truncated_file_location_is_malformed():
+    with pytest.raises(MalformedBytes, match="wrong length"):
+        unpack_location_untrusted(b"short")

@@ -163,6 +163,7 @@ def test_the_file_does_not_reveal_the_machine_id(path):
     assert first.machine != second.machine, "two files must not be linkable to one computer"
 
 
+@pytest.mark.slow
 def test_a_copy_made_with_the_system_copy_command_is_rejected(path, samples, require):
     require(machine_id() is not None, "this computer has no machine id")
     require(file_system_name(path.parent) in STABLE_INODE_FILE_SYSTEMS, "inode numbers are not stable here")

@@ -13,8 +13,9 @@ from failover.errors import StorageCorrupt
 from failover.ids import LogIndex
 from failover.raft.effects import Write
 from failover.storage import record_format as records
+from failover.storage import sqlite_file
 from failover.storage.sqlite import SqliteStorage
-from tests.support.tiers import by_tier
+from tests.support.tiers import long_after
 
 
 def everything(storage: SqliteStorage) -> object:
@@ -109,6 +110,7 @@ def test_a_file_from_a_newer_version_asks_for_an_update(path, whole):
     assert "update the game" in str(refused(path))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [
@@ -169,6 +171,7 @@ def outcome(path, content: bytes, whole: object) -> str:
     return "whole"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mask", [0x01, 0x80, 0xFF])
 def test_damage_to_any_header_byte_is_detected_or_harmless(path, whole, mask):
     content = path.read_bytes()
@@ -202,7 +205,8 @@ def test_damage_to_any_page_is_detected_or_harmless(path, whole, way):
     assert refused_pages >= (len(pages) // 2 if way != "a byte within" else 1)
 
 
-@pytest.mark.parametrize("seed", by_tier(3, range(12)))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", long_after(6, range(12)))
 def test_a_flipped_bit_is_detected_or_harmless(path, whole, seed):
     """Every bit is part of a checksummed value, part of SQLite's own structure, or unused."""
     dice = random.Random(seed)
@@ -227,3 +231,24 @@ def test_a_flipped_bit_is_detected_or_harmless(path, whole, seed):
                 storage.close()
         assert path.read_bytes() == damaged
     assert found, "no flip was detected, so the test is vacuous"
+
+
+def test_damage_is_detected_in_a_file_that_is_too_large_for_sqlites_own_check(path, whole, monkeypatch):
+    monkeypatch.setattr(sqlite_file, "QUICK_CHECK_SIZE_MAX", 0)
+    path.write_bytes(path.read_bytes().replace(b"300 in 1", b"300 in 2"))
+    assert "entry 300" in str(refused(path))
+
+
+def test_a_snapshot_from_another_history_is_refused(path, whole, samples):
+    with closing(sqlite3.connect(path)) as connection, connection:
+        first, count = connection.execute("SELECT min(number), count(*) FROM chunk").fetchone()
+        sealed = records.seal(records.pack_snapshot(samples.meta(200, last_term=2), first, count), "snapshot")
+        connection.execute("UPDATE record SET sealed = ? WHERE name = 'snapshot'", (sealed,))
+    assert "has term 2" in str(refused(path))
+
+
+def test_entries_that_vanish_after_opening_are_reported(path, whole):
+    with closing(SqliteStorage(path)) as storage:
+        storage._connection().execute("DELETE FROM entry WHERE log_index = 400")
+        with pytest.raises(StorageCorrupt, match="expected entries 101 to 400"):
+            storage.load()

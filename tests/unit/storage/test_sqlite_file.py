@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
 import signal
@@ -12,6 +13,7 @@ import threading
 from contextlib import closing
 from itertools import pairwise
 from pathlib import PureWindowsPath
+from unittest.mock import Mock
 from urllib.parse import unquote, urlsplit
 
 import psutil
@@ -20,6 +22,8 @@ import pytest
 from failover.errors import Closed, StorageCorrupt, StorageFailed, StorageInUse
 from failover.ids import LogIndex, Term
 from failover.raft.effects import HardState, Write
+from failover.storage import sqlite_file
+from failover.storage.file_location import file_system_name
 from failover.storage.sqlite import CHUNK_SIZE, FREED_BYTES, SqliteStorage
 from failover.storage.sqlite_file import uri_of
 
@@ -40,6 +44,7 @@ def in_second_process(path) -> str:
     return done.stdout
 
 
+@pytest.mark.slow
 def test_a_second_process_fails_immediately_with_storage_in_use(path, samples):
     storage = SqliteStorage(path)
     storage.write(samples.append(1, 3))
@@ -51,6 +56,7 @@ def test_a_second_process_fails_immediately_with_storage_in_use(path, samples):
     assert in_second_process(path) == ""
 
 
+@pytest.mark.slow
 def test_a_second_object_in_the_same_process_is_kept_out_and_does_not_break_the_lock(path, samples):
     """Closing any descriptor of a file releases all of the process's POSIX locks on that file."""
     storage = SqliteStorage(path)
@@ -112,6 +118,7 @@ def test_storage_can_be_used_from_different_threads_in_turn(path, samples):
     storage.close()
 
 
+@pytest.mark.slow
 def test_the_write_ahead_log_stays_bounded(path, samples):
     storage = SqliteStorage(path)
     log = path.with_name(path.name + "-wal")
@@ -123,6 +130,7 @@ def test_the_write_ahead_log_stays_bounded(path, samples):
     assert largest < 6 * 1024 * 1024
 
 
+@pytest.mark.slow
 def test_space_freed_by_compaction_is_reused(path, samples):
     storage = SqliteStorage(path)
     for round_ in range(6):
@@ -198,6 +206,7 @@ def test_a_received_snapshot_replaces_a_log_with_pending_deletions(compacted, pa
     storage.close()
 
 
+@pytest.mark.slow
 def test_chunks_of_an_unfinished_snapshot_are_removed_at_the_next_load(path, samples):
     storage = SqliteStorage(path)
     storage.write(samples.append(1, 3))
@@ -294,6 +303,7 @@ os._exit(1)
 """
 
 
+@pytest.mark.slow
 def test_the_lock_survives_when_the_game_reads_its_own_file(tmp_path):
     """Copying, zipping or hashing the file in this process closes a descriptor, which releases SQLite's own
     lock.
@@ -307,6 +317,7 @@ def test_the_lock_survives_when_the_game_reads_its_own_file(tmp_path):
     assert sorted(each.name for each in tmp_path.iterdir()) == ["a.db", "copy.db"]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="this system does not fork")
 def test_a_helper_process_that_outlives_the_game_does_not_keep_the_lock(tmp_path):
     path = tmp_path / "a.db"
@@ -375,3 +386,67 @@ def test_the_server_of_a_unc_path_goes_in_the_uri_path(path, as_sqlite_takes_it)
     """SQLite rejects a URI with an authority, and that error would be reported as corruption."""
     uri = urlsplit(uri_of(PureWindowsPath(path)))
     assert (uri.netloc, unquote(uri.path)) == ("", as_sqlite_takes_it)
+
+
+def test_a_file_that_another_process_creates_first_is_opened_and_not_replaced(path, monkeypatch, samples):
+    link = os.link
+
+    def lose_the_race(source, target):
+        monkeypatch.setattr(os, "link", link)
+        with closing(SqliteStorage(path)) as winner:
+            winner.found(samples.identity, samples.hard_state)
+        link(source, target)
+
+    monkeypatch.setattr(os, "link", lose_the_race)
+    with closing(SqliteStorage(path)) as storage:
+        assert storage.identity() == samples.identity
+    assert os.listdir(path.parent) == [path.name]
+
+
+def test_an_interrupted_connection_releases_the_lock(path, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(sqlite_file.LockedConnection, "__init__", Mock(side_effect=KeyboardInterrupt))
+        with pytest.raises(KeyboardInterrupt):
+            SqliteStorage(path)
+    SqliteStorage(path).close()
+
+
+def test_a_file_system_without_a_write_ahead_log_is_refused(path, monkeypatch):
+    """SQLite silently keeps the previous journal mode on such a file system."""
+    monkeypatch.setattr(sqlite_file, "_PRAGMAS", (dict(sqlite_file._PRAGMAS) | {"journal_mode": "DELETE"}).items())
+    with pytest.raises(StorageFailed, match="use a local disk"):
+        SqliteStorage(path)
+
+
+def test_a_file_is_created_where_directories_cannot_be_synced_or_mounts_listed(path, monkeypatch, samples):
+    monkeypatch.delattr(os, "O_DIRECTORY", raising=False)
+    monkeypatch.setattr(psutil, "disk_partitions", Mock(side_effect=PermissionError))
+    assert file_system_name(path) == ""
+    with closing(SqliteStorage(path)) as storage:
+        storage.found(samples.identity, samples.hard_state)
+    with closing(SqliteStorage(path)) as storage:
+        assert storage.identity() == samples.identity
+
+
+def test_loading_does_not_enable_a_garbage_collector_that_the_game_has_disabled(path):
+    gc.disable()
+    try:
+        with closing(SqliteStorage(path)) as storage:
+            storage.load()
+        assert not gc.isenabled()
+    finally:
+        gc.enable()
+
+
+def test_a_snapshot_is_abandoned_if_only_a_part_of_a_chunk_was_stored(path, monkeypatch, samples):
+    """A retry of that chunk would store its first part twice."""
+    with closing(SqliteStorage(path)) as storage:
+        storage.save_snapshot(samples.meta(1), [b"old"], replaces_log=True)
+        writer = storage.snapshot_writer()
+        with monkeypatch.context() as patch:
+            patch.setattr(storage, "_add_chunk", Mock(side_effect=[None, StorageFailed("the disk is full")]))
+            with pytest.raises(StorageFailed, match="full"):
+                writer.add(bytes(2 * CHUNK_SIZE))
+        with pytest.raises(StorageFailed):
+            writer.add(bytes(2 * CHUNK_SIZE))
+        assert b"".join(storage.read_snapshot()) == b"old"

@@ -97,6 +97,7 @@ def test_a_read_only_disk_is_reported(small_disk, samples):
         subprocess.run(["mount", "-o", "remount,rw", str(small_disk)], check=True)
 
 
+@pytest.mark.slow
 def test_a_file_size_limit_behaves_like_a_full_disk(path):
     """Covers the full-disk case without root, by limiting the size of a child process's files."""
     pytest.importorskip("resource")

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from failover.storage.sqlite import SqliteStorage
-from tests.support.tiers import by_tier, long
+from tests.support.tiers import long
 from tests.unit.storage.support.operation_sequence import chunk_steps, held_by, steps
 
 SECTOR = 512
@@ -138,7 +138,8 @@ class Files:
         path.with_name(path.name + "-wal").write_bytes(self.log if log is None else log)
 
 
-@pytest.mark.parametrize("checkpoint_every", by_tier(1, [1000, 5]), ids=["one log", "many checkpoints"])
+@pytest.mark.slow
+@pytest.mark.parametrize("checkpoint_every", [1000, 5], ids=["one log", "many checkpoints"])
 @pytest.mark.parametrize("seed", [0, *long(1, 2)])
 def test_a_power_failure_loses_nothing_that_was_acknowledged(tmp_path, held, seed, checkpoint_every):
     """A call writes and syncs the write-ahead log before any checkpoint, so only one of the two files can be

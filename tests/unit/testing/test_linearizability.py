@@ -29,7 +29,7 @@ from failover.testing import (
     check_linearizable,
     check_order,
 )
-from tests.support.tiers import examples, slow
+from tests.support.tiers import examples
 from tests.unit.testing.support.histories import (
     REFUSED,
     SILENT,
@@ -250,7 +250,7 @@ def test_mutations_often_but_not_always_break_linearizability():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("with_places", [True, *slow(False)])
+@pytest.mark.parametrize("with_places", [True, False])
 @pytest.mark.parametrize("model", [REGISTER, COUNTER, MAP], ids=["register", "counter", "map"])
 def test_thousands_of_operations_are_checked_in_few_steps(model, with_places):
     spans = random_spans(1, model, ASKS[model], 3000, width=15.0, with_places=with_places)

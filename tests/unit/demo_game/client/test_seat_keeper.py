@@ -203,6 +203,7 @@ async def test_host_migrations_do_not_change_the_battles(
     assert shared > 60 and one[:shared] == other[:shared]
 
 
+@pytest.mark.slow
 async def test_no_acknowledged_request_is_lost_or_applied_twice(autojump_clock: trio.testing.MockClock) -> None:
     _, written = await session([(n % 3, 1.7) for n in range(12)])
     verdict = judge(written)

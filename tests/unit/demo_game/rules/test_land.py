@@ -65,6 +65,7 @@ def test_ring_map_encloses_a_lake(number: int) -> None:
     assert len(lake) > 60 and 0 not in lake
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "islands", "fewest"), [(CONTINENTS, 2, 2), (ISLANDS, 5, 4)])
 def test_islands_are_separate_and_connected_by_bridges(size: Size, islands: int, fewest: int) -> None:
     for number in range(12):

@@ -39,6 +39,7 @@ def test_the_seed_shuffles_the_order_of_seats() -> None:
     }  # fmt: skip
 
 
+@pytest.mark.slow
 def test_a_won_attack_moves_all_dice_but_one_and_a_lost_one_leaves_one() -> None:
     before = position()
     seen = set()
@@ -58,6 +59,7 @@ def test_a_won_attack_moves_all_dice_but_one_and_a_lost_one_leaves_one() -> None
     assert before == position()
 
 
+@pytest.mark.slow
 def test_a_tie_goes_to_the_defender() -> None:
     ties = 0
     for number in range(80):
@@ -203,6 +205,7 @@ def test_impossible_position_is_rejected() -> None:
             rules.parse_position(wrong)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", range(12))
 def test_a_certain_winner_wins_even_by_playing_badly(number: int) -> None:
     players = 2 + number % 4

@@ -28,6 +28,7 @@ def shown(scene: Scene, width: int, height: int) -> str:
     return console.export_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("width", "height"), SIZES)
 @pytest.mark.parametrize("people", [0, 2, 8])
 def test_frame_fits_the_terminal(room: Any, people: int, width: int, height: int) -> None:

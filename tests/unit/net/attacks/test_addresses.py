@@ -1,5 +1,7 @@
 """Known attacks that use forged or advertised addresses (docs/contributing/security-tests.md)."""
 
+import pytest
+
 from failover.ids import MemberId
 from failover.net.addresses import Address
 from failover.net.crypto.noise import public_key
@@ -63,6 +65,7 @@ def test_datagrams_are_not_attributed_to_peers_by_source_address():
     assert carol.peers.inbox == [(alice.member, notice(1)), (bob.member, notice(2))]
 
 
+@pytest.mark.slow
 def test_many_fake_members_at_one_ip_address_share_one_rate_limit():
     """With a limit per member, each would trigger a burst of 24 initiations of 1,152 bytes."""
     network = Network()

@@ -28,6 +28,7 @@ def captured(tmp_path):
         return list(pcap.read_untrusted(file))
 
 
+@pytest.mark.slow
 def test_a_hung_disk_neither_blocks_the_caller_nor_exhausts_memory(tmp_path, monkeypatch):
     made, released, real = recorder(tmp_path), threading.Event(), os.write
 

@@ -233,6 +233,7 @@ async def test_a_stall_holds_both_directions_at_once_and_releases_them_in_order(
     assert statistics.median(sent) == pytest.approx(0, abs=1e-6)
 
 
+@pytest.mark.slow
 @pytest.mark.virtual_time
 async def test_a_profile_applies_in_addition_to_the_other_faults():
     sent, received = await exchange(600, 0.02, profile="CROWDED", sent=Faults(delay_s=1.0))

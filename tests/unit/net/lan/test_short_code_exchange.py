@@ -309,6 +309,7 @@ def test_without_the_cookie_nothing_is_computed_or_kept():
     assert not lan.log and not giver._exchanges
 
 
+@pytest.mark.slow
 def test_a_flood_of_exchanges_is_bounded_in_number_and_rate(monkeypatch):
     begun = []
     monkeypatch.setattr(short_code_server, "SPAKE2_B", lambda *a, **k: begun.append(1) or FakeSide())

@@ -161,6 +161,7 @@ def test_garbage_from_a_relay_does_not_break_the_connection():
     assert any(who == alice.member for _, who in heard[bob.member])
 
 
+@pytest.mark.slow
 def test_relayed_traffic_is_rate_limited_per_member():
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)

@@ -42,6 +42,7 @@ def test_a_rekey_preserves_the_counts_and_adds_one_handshake():
     assert len(alice.peers._context.channels) == 1  # the first channel is gone, but its counts remain
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", [0.0, 0.02, 0.2])
 def test_measured_loss_matches_the_networks_loss(loss):
     network = Network(3, loss=loss, duplicates=0.1, jitter_s=0.02)
@@ -61,6 +62,7 @@ def test_loss_is_not_estimated_from_too_few_datagrams():
     assert alice.link().datagrams_in < 32 and alice.link().loss is None
 
 
+@pytest.mark.slow
 def test_delivery_counts_agree_with_a_simple_model():
     dice, window, seen, highest = random.Random(5), ReplayWindow(), set(), 0
     assert window.delivery_counts() == (0, 0)

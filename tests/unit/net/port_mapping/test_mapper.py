@@ -158,6 +158,7 @@ async def test_an_unresponsive_router_delays_closing_only_briefly(protocol):
     assert trio.current_time() - closed_at == pytest.approx(UNMAP_S)
 
 
+@pytest.mark.slow
 @each_protocol
 @pytest.mark.parametrize("external_ip", ["192.168.0.2", "100.64.0.7", "127.0.0.1", "224.0.0.1", "0.0.0.0"])
 async def test_an_external_address_that_is_not_public_is_logged_once_and_not_used(protocol, external_ip, caplog):

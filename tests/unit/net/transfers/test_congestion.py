@@ -170,6 +170,7 @@ def test_the_sender_adapts_when_a_link_slows_tenfold_and_recovers():
     assert line.run(2) > 0.88
 
 
+@pytest.mark.slow
 def test_throughput_recovers_after_a_second_of_forty_percent_loss():
     line = Line(10, 0.040)
     line.send(100_000_000)
@@ -220,6 +221,7 @@ def test_the_window_grows_only_while_it_is_fully_used():
     assert controller.window > 100
 
 
+@pytest.mark.slow
 def test_the_window_is_bounded():
     controller = CongestionController()
     now = round_trips(controller, lambda _: 0.01, 50)

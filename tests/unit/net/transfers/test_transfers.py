@@ -27,6 +27,7 @@ def snapshot(network, alice, bob, size, seconds):
     network.run(seconds)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 def test_batches_survive_loss_duplication_and_reordering(seed):
     network = Network(seed, loss=0.1, duplicates=0.1, jitter_s=0.02)

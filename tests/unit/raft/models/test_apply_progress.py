@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
@@ -132,6 +133,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
         assert self.apply_progress.backlog_bytes == total_size(self.entries[self.last_handed_out :])
 
 
+@pytest.mark.slow
 def test_committed_entries_are_delivered_once_and_the_tail_size_is_exact():
     """The steps include both local snapshots and snapshots from a leader."""
     run_state_machine_as_test(

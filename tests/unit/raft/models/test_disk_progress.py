@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
@@ -117,6 +118,7 @@ class AgainstDisk(RuleBasedStateMachine):
         assert self.disk_progress.next_write(lambda: self.hard_state, self.now) is None, "nothing is written twice"
 
 
+@pytest.mark.slow
 def test_the_durable_index_matches_the_contents_of_the_disk():
     """This holds even if entries are truncated and rewritten while writes are in flight."""
     run_state_machine_as_test(AgainstDisk, settings=settings(max_examples=examples(100), stateful_step_count=40))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
@@ -178,6 +179,7 @@ class AgainstHistory(RuleBasedStateMachine):
         assert self.log.is_up_to_date(LogIndex(index), Term(term)) == expected
 
 
+@pytest.mark.slow
 def test_the_log_matches_an_uncompacted_model():
     """The log is compacted, truncated, restored and restarted in random order."""
     run_state_machine_as_test(AgainstHistory, settings=settings(max_examples=examples(60), stateful_step_count=30))

@@ -81,6 +81,7 @@ class EveryPromise(RuleBasedStateMachine):
         assert max(self.promise.until(), self.now) == max([self.now, *self.ends])
 
 
+@pytest.mark.slow
 def test_a_member_withholds_its_vote_exactly_while_a_promise_is_active():
     """The steps include ceiling changes, releases, crashes and restarts."""
     run_state_machine_as_test(EveryPromise, settings=settings(max_examples=examples(100), stateful_step_count=40))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
@@ -125,6 +126,7 @@ class EveryMessage(RuleBasedStateMachine):
             assert self.progress.retransmit_at == math.inf
 
 
+@pytest.mark.slow
 def test_the_window_counts_exactly_the_appends_in_flight():
     """Sends, responses, losses and snapshots occur in random order."""
     run_state_machine_as_test(EveryMessage, settings=settings(max_examples=examples(100), stateful_step_count=40))
