@@ -10,6 +10,7 @@ import ctypes
 import hashlib
 import os
 import re
+import select
 import shutil
 import socket
 import struct
@@ -206,7 +207,7 @@ class Windows:
         ) as process:
             assert process.stdout is not None
             try:
-                while output := os.read(process.stdout.fileno(), 65_536):
+                while output := _read_output(process):
                     sys.stdout.buffer.write(NOISE.sub(b"", output))
                     sys.stdout.buffer.flush()
             except BaseException:
@@ -243,6 +244,17 @@ class Windows:
         pip = next((self._base / "Lib" / "ensurepip" / "_bundled").glob("pip-*.whl"))
         offline = ("--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--disable-pip-version-check")
         self.run("python", pip / "pip", "install", *offline, "--editable", ROOT)
+
+
+def _read_output(process: subprocess.Popen[bytes]) -> bytes:
+    """Return more output, or b"" after the process has exited. An orphaned conhost.exe can keep the pipe open."""
+    while True:
+        has_exited = process.poll() is not None
+        readable, _, _ = select.select([process.stdout], [], [], 0.5)
+        if readable:
+            return os.read(process.stdout.fileno(), 65_536)
+        if has_exited:
+            return b""
 
 
 def _under_wine(*command: Argument) -> list[str]:

@@ -112,10 +112,10 @@ def test_the_json_log_is_utf8_whatever_the_code_page():
     assert json.loads(done.stderr.decode("utf-8"))["message"] == "Zoë 🎲"
 
 
-@pytest.mark.only_on("win32", reason="Click expands arguments only on Windows")
 def test_put_stores_wildcards_and_variables_literally(tmp_path, monkeypatch):
+    """On Windows, Click would expand them by default."""
     bodies = []
-    client = SimpleNamespace(ask=lambda method, path, body: bodies.append(body))
+    client = SimpleNamespace(fetch=lambda method, path, body: bodies.append(body))
     monkeypatch.setattr(cluster_client, "Client", lambda file, at: client)
     monkeypatch.chdir(tmp_path)
     Path("cluster.toml").touch()

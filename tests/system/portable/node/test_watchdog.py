@@ -64,7 +64,9 @@ async def test_closing_reaps_the_watchdog_and_frees_the_port(started, is_cancell
     failover.UdpTransport("127.0.0.1", host.address.port).close()
 
 
-@pytest.mark.skipif(not os.path.exists("/proc/self"), reason="inspects the watchdog through /proc")
+@pytest.mark.skipif(
+    sys.platform != "linux" or not os.path.exists("/proc/self"), reason="inspects the watchdog through /proc"
+)
 async def test_the_watchdog_is_detached_and_a_stopped_one_does_not_block_the_member(started):
     async with host_with_guest() as host:
         await until(lambda: host._parts.engine._core._state.exit_commitment)
