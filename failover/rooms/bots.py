@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import logging
 import sys
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
@@ -13,6 +12,7 @@ from typing import Any, TypeVar
 import trio
 
 from failover import Host, NotHost, OutcomeUnknown
+from failover.logs import player_logger
 from failover.rooms.actions import match_offers, random_call
 from failover.rooms.conversion import Mismatch, encode
 from failover.rooms.failures import is_interruption, leaves, message_of
@@ -22,7 +22,7 @@ from failover.rooms.proposer import Proposer
 from failover.rooms.referee import OnBug, parse_reply
 from failover.rooms.schema import Schema
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 RESTART_DELAY_S = 1.0
 BLOCKING_S = 0.5

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
@@ -11,6 +10,7 @@ from functools import cached_property
 from typing import Any
 
 from failover import MalformedBytes
+from failover.logs import player_logger
 from failover.rooms.conversion import Mismatch
 from failover.rooms.event_log import Inbox
 from failover.rooms.events import EventsMissed, GameEvent, PhaseChanged, RoomEvent, StateChanged, changes
@@ -18,7 +18,7 @@ from failover.rooms.game import Player
 from failover.rooms.schema import Schema
 from failover.rooms.state import Emitted, RoomState
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 EVENTS_MAX = 1024
 """How many of the library's own unread events are kept. Older events are dropped."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from os import PathLike
@@ -11,6 +10,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from failover import DeterministicRandom, FailoverError, UsageError
+from failover.logs import player_logger
 
 if TYPE_CHECKING:  # type variables have defaults only from Python 3.13
     import typing_extensions
@@ -20,7 +20,7 @@ if TYPE_CHECKING:  # type variables have defaults only from Python 3.13
 else:
     Lobby, Live = TypeVar("Lobby", covariant=True), TypeVar("Live")
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 State = TypeVar("State")
 State_co = TypeVar("State_co", covariant=True)

@@ -7,7 +7,6 @@ values, and call `send`, `spawn` and `next_change`.
 from __future__ import annotations
 
 import itertools
-import logging
 import math
 import threading
 from collections import deque
@@ -19,6 +18,7 @@ import trio
 
 import failover
 from failover import Closed, FailoverError, Member, MemberId, NotAdmitted, OutcomeUnknown, WrongVersion
+from failover.logs import player_logger
 from failover.rooms.conversion import Mismatch, encode
 from failover.rooms.event_log import Inbox
 from failover.rooms.events import (
@@ -45,7 +45,7 @@ from failover.rooms.reply import Reply, trio_caller
 from failover.rooms.schema import PAYLOAD_MAX, Schema
 from failover.rooms.state import RoomState
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 PENDING_MAX = 256
 """How many calls may wait to be sent. Further calls are rejected."""

@@ -1,30 +1,21 @@
 """Keeps warnings that are written for users of the low-level API off a player's terminal.
 
 A room reports what those warnings mean through its own events. They are still logged, at INFO. Members that do not
-belong to a room are not affected, even in the same event loop.
+belong to a room are not affected, even in the same event loop. To keep a warning, log it with `player_logger`.
 """
 
 from __future__ import annotations
 
 import logging
 from contextlib import suppress
-from pathlib import PurePath
 from weakref import WeakSet
 
 import trio
 
+from failover.logs import is_for_players
+
 _room_tasks: WeakSet[trio.lowlevel.Task] = WeakSet()
 """A context variable would not do, because a task that another thread requests does not inherit its nursery's."""
-
-PLAIN_MODULES = frozenset(
-    {
-        *("relay_link", "relay_lookup", "relay_codes", "dns_cache"),  # the relay
-        *("short_codes", "invitation_keeper", "mdns", "mapper", "own_address"),  # the LAN and the router
-        *("heartbeat_thread", "watchdog_runner"),  # a blocked event loop, or a game that is packaged wrongly
-        *("capture", "opened_transport"),  # debugging aids that must not be left on
-    }
-)
-"""The modules whose warnings a player or an author can act on without knowing the low-level API."""
 
 
 def filter_below(task: trio.lowlevel.Task | None) -> None:
@@ -38,7 +29,7 @@ def filter_below(task: trio.lowlevel.Task | None) -> None:
 def _filter(record: logging.LogRecord) -> bool:
     if record.levelno < logging.WARNING or not _is_in_room():
         return True
-    if record.module in PLAIN_MODULES or PurePath(record.pathname).parent.name in ("rooms", "guests"):
+    if is_for_players(record):
         return True
     if record.exc_info:  # a bug, whose traceback must not be lost
         record.msg, record.args = "unexpected error in the room", ()

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple
 
 from failover import WrongVersion
+from failover.logs import player_logger
 from failover.rooms.conversion import Converter, Mismatch, decode_untrusted
 from failover.rooms.failures import describe, is_interruption
 from failover.rooms.saved_calls import SavedCalls
@@ -15,7 +15,7 @@ from failover.rooms.saved_types import saved_layout
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 
 class _Part(NamedTuple):

@@ -15,13 +15,13 @@ the host returns to the committed state.
 from __future__ import annotations
 
 import itertools
-import logging
 import math
 from collections.abc import Sequence
 
 import trio
 
 from failover import Host, Overloaded, Request, WrongVersion
+from failover.logs import player_logger
 from failover.rooms.conversion import decode_untrusted, encode
 from failover.rooms.game import RoomRandom
 from failover.rooms.guest_presence import GuestPresence
@@ -41,7 +41,7 @@ from failover.rooms.referee import MOVE_PREFIX, OnBug, parse_reply
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 RETRY_S = 0.05
 ENTRY_S = 5.0

@@ -22,13 +22,13 @@ does, override the old behavior there.
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
 from failover import FailoverError, MalformedBytes
+from failover.logs import player_logger
 from failover.rooms.context import EMITS_MAX, CallContext
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
 from failover.rooms.failures import is_interruption, message_of
@@ -36,7 +36,7 @@ from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
 from failover.rooms.schema import PAYLOAD_MAX, Method, Schema
 from failover.rooms.state import RoomState
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 FIRINGS_MAX = 64
 """How many timers one command fires at most, so that a timer that restarts itself at once cannot loop forever."""

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import logging
 import os
 import re
 import secrets
@@ -27,12 +26,13 @@ from typing import Any
 import platformdirs
 
 from failover import StorageFailed
+from failover.logs import player_logger
 from failover.node.bootstrap.archives import Archive, archives_in
 from failover.rooms.codes import key_of
 from failover.rooms.game import Game
 from failover.rooms.schema import schema_of
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 LISTED_S = 30 * 86_400
 HIDDEN_S = 365 * 86_400

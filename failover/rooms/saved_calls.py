@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import logging
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 
+from failover.logs import player_logger
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
 from failover.rooms.game import has_guests
 from failover.rooms.layout_search import Undo, find_undo, undone
@@ -16,7 +16,7 @@ from failover.rooms.schema import Schema
 from failover.rooms.shapes import Ambiguous
 from failover.rooms.state import Guest, RoomState, Timer
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 
 class SavedCalls:

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import logging
 import shutil
 from pathlib import Path
 
 from failover import StorageFailed, WrongVersion
+from failover.logs import player_logger
 from failover.node.recovery.replay import replay_storage
 from failover.rooms import saved
 from failover.rooms.machine import CHANGES_VERSION, RoomMachine
 from failover.rooms.migration import check_readable
 from failover.rooms.schema import Schema
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 
 def check_saved(schema: Schema, path: Path, ticket: str | None = None) -> None:

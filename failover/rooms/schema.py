@@ -6,7 +6,6 @@ import dataclasses
 import enum
 import functools
 import inspect
-import logging
 import re
 import typing
 from collections.abc import Callable, Mapping, Sequence
@@ -14,13 +13,14 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from failover import UsageError
+from failover.logs import player_logger
 from failover.rooms.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
 from failover.rooms.encoder import CachingEncoder
 from failover.rooms.game import DURING_MATCH, ROLE, Game
 from failover.rooms.saved_types import saved_layout
 from failover.rooms.state import RoomState, Timer
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 PAYLOAD_MAX = 60_000
 """The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -15,6 +14,7 @@ import trio
 
 import failover
 from failover import BadTicket, Member, StorageInUse, Superseded
+from failover.logs import player_logger
 from failover.node.bootstrap.archives import archive_storage
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms import codes, log_filter, saved
@@ -31,7 +31,7 @@ from failover.rooms.schema import Schema
 if TYPE_CHECKING:
     from failover.rooms.guests.server import GatewayServer
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 DIGEST_EVERY = 16
 BLOCKED_MAX_S = 30.0

@@ -8,7 +8,6 @@ logs a prominent warning. Only the owner of the files can read them.
 
 from __future__ import annotations
 
-import logging
 import os
 from collections import Counter
 from collections.abc import Callable
@@ -18,12 +17,13 @@ from queue import SimpleQueue
 from threading import Thread
 
 from failover.errors import BadSettings
+from failover.logs import player_logger
 from failover.net.addresses import Address
 from failover.net.diagnostics import keylog, pcap
 from failover.net.diagnostics.keylog import KeyRing
 from failover.net.diagnostics.tapped_transport import opened
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 WAITING_MAX = 8192
 """The maximum number of datagrams that may be queued for the writer thread (about 10 MB).

@@ -10,7 +10,6 @@ in the TXT record, under single-letter keys.
 
 from __future__ import annotations
 
-import logging
 import queue
 import socket
 import threading
@@ -21,9 +20,10 @@ from typing import Any, Protocol
 
 import trio
 
+from failover.logs import player_logger
 from failover.net.interfaces import interface_ips
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 SERVICE = "_failover._udp.local."
 DISCOVERED_MAX = 64

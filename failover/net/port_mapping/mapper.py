@@ -10,6 +10,7 @@ from typing import NoReturn
 
 import trio
 
+from failover.logs import player_logger
 from failover.net.addresses import Address, ip_of
 from failover.net.port_mapping.gateway import Gateway, find_gateway
 from failover.net.port_mapping.pcp import NONCE_SIZE, NatPmpClient, PcpClient
@@ -24,7 +25,7 @@ from failover.net.port_mapping.protocol import (
 )
 from failover.net.port_mapping.upnp import UpnpClient
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 LEASE_S = 600
 """The lease to request, which is how long a mapping outlives a crash."""

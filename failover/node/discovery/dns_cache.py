@@ -6,7 +6,6 @@ known. If a name does not resolve, one warning is logged, and the other names ar
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import NoReturn
@@ -15,13 +14,14 @@ import trio
 
 from failover.errors import Unreachable
 from failover.ids import MemberId, immutable
+from failover.logs import player_logger
 from failover.net.addresses import Address
 from failover.net.host_names import NAMES_MAX, HostName, is_usable_ip
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
 from failover.node.runtime.surroundings import Clock, Resolve
 from failover.node.runtime.trio_tools import ki_protected
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 ADDRESSES_PER_NAME_MAX = 4
 RESOLVE_WITHIN_S = 5.0

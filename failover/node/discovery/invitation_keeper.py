@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -12,6 +11,7 @@ from hashlib import blake2s
 import trio
 
 from failover.errors import FailoverError, PortInUse, Unreachable
+from failover.logs import player_logger
 from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.tickets import Ticket
 from failover.node.discovery import short_codes
@@ -22,7 +22,7 @@ from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import OpenInvite
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 POLL_S = 0.25
 RESTORED_MIN_S = 60.0

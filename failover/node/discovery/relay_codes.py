@@ -7,7 +7,6 @@ takeover is needed when a member leaves. The replicated invite limits how many j
 from __future__ import annotations
 
 import ipaddress
-import logging
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING, NoReturn
 import trio
 
 from failover.errors import Unreachable
+from failover.logs import player_logger
 from failover.net.addresses import Address
 from failover.net.lan import short_code_text
 from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX
@@ -33,7 +33,7 @@ from failover.state.log_records import OpenInvite
 if TYPE_CHECKING:
     from failover.net.lan.short_code_server import CodeServer
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 TICK_S = 0.25
 INBOX_MAX = 64

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -11,6 +10,7 @@ from typing import NoReturn
 
 import trio
 
+from failover.logs import player_logger
 from failover.net.addresses import Address
 from failover.net.relay.client import RelayClient
 from failover.net.relay.names import RelayName
@@ -21,7 +21,7 @@ from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import OpenInvite
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 POLL_S = 1.0
 WARN_AFTER_POLLS = 5

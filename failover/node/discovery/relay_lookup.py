@@ -5,7 +5,6 @@ Except for `keep_resolved`, these functions run before a member's main loop, and
 
 from __future__ import annotations
 
-import logging
 import math
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from failover.logs import player_logger
 from failover.net.addresses import Address
 from failover.net.host_names import is_usable_ip
 from failover.net.relay.client import RelayClient
@@ -25,7 +25,7 @@ from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nurse
 if TYPE_CHECKING:
     from failover.net.lan.short_code_relay import CodeLookup
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 ADDRESSES_MAX = 4
 RESOLVE_WITHIN_S = 5.0

@@ -7,7 +7,6 @@ and `shared_codes` drives its server side.
 from __future__ import annotations
 
 import importlib
-import logging
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from functools import cache
@@ -17,6 +16,7 @@ import trio
 
 from failover.encoding.displayed_text import displayed_title
 from failover.errors import PortInUse, Unreachable, UsageError
+from failover.logs import player_logger
 from failover.net.lan import short_code_text
 from failover.net.lan.lan_sockets import LAN_DENIED, UdpLanSockets, is_lan_denied
 from failover.net.lan.short_code_exchange import TITLE_SIZE_MAX
@@ -31,7 +31,7 @@ from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nurse
 if TYPE_CHECKING:
     from failover.net.lan.short_code_list import ListedGame
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 CODE_S = 600.0
 """The default lifetime of a short code, in seconds."""

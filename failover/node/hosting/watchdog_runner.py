@@ -21,6 +21,7 @@ from typing import Any, cast
 import trio
 
 from failover import inherited_files
+from failover.logs import player_logger
 from failover.net.datagram import EXIT_NOTICE_HEADER, EXIT_NOTICE_SIZE
 from failover.net.sockets import Transport, UdpTransport
 from failover.node.hosting.watchdog import READY
@@ -29,7 +30,7 @@ from failover.node.runtime.context import NodeContext
 from failover.node.runtime.surroundings import system_clock
 from failover.node.runtime.trio_tools import ki_protected
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 POLL_INTERVAL_S = 0.25
 START_TIMEOUT_S = 30.0

@@ -9,7 +9,6 @@ With `Settings.port_mapping`, the addresses include the public address that the 
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
@@ -18,6 +17,7 @@ from typing import TYPE_CHECKING, NoReturn
 import trio
 
 from failover.errors import FailoverError
+from failover.logs import player_logger
 from failover.net.addresses import ADDRESSES_MAX, Address
 from failover.net.rate_limit import TokenBucket
 from failover.net.sockets import Transport, UdpTransport
@@ -30,7 +30,7 @@ from failover.state.log_records import MemberInfo, UpdateAddresses
 if TYPE_CHECKING:
     from failover.net.port_mapping.mapper import PortMapper
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 POLL_INTERVAL_S = 5.0
 RETRY_DELAY_S = 1.0

@@ -6,7 +6,6 @@ a level would miss its heartbeats and lose the host role.
 
 from __future__ import annotations
 
-import logging
 import sys
 import sysconfig
 import threading
@@ -18,10 +17,11 @@ from pathlib import Path
 
 import trio
 
+from failover.logs import player_logger
 from failover.node.runtime.main_loop import MainLoop
 from failover.node.runtime.process_timing import switch_threads_quickly
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 POLLS_PER_HEARTBEAT = 5
 """How many times per heartbeat interval the heartbeat thread checks whether the main loop is blocked.

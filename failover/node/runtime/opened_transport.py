@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from failover.ids import immutable
+from failover.logs import player_logger
 from failover.net.settings import Faults, FaultSettings, NetSettings
 from failover.net.sockets import Transport
 from failover.node.runtime.surroundings import Surroundings
@@ -15,7 +15,7 @@ from failover.node.runtime.surroundings import Surroundings
 if TYPE_CHECKING:
     from failover.net.diagnostics.capture import CaptureWriter
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 KEY_LOG_VARIABLE = "FAILOVER_KEY_LOG"
 CAPTURE_VARIABLE = "FAILOVER_CAPTURE"

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import Callable
 from typing import Any
 
 from failover import MalformedBytes
+from failover.logs import player_logger
 from failover.rooms.actions import Input, Offer, lobby_offers, match_offers
 from failover.rooms.context import RESULT
 from failover.rooms.conversion import Mismatch, encode
@@ -20,7 +20,7 @@ from failover.rooms.saved_types import saved_types
 from failover.rooms.schema import Schema
 from failover.rooms.state import RoomState
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 
 class Reporter:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import ipaddress
-import logging
 import sys
 from contextlib import suppress
 from typing import NoReturn
@@ -16,6 +15,7 @@ from failover import Closed, Member, OutcomeUnknown, Surroundings, UsageError
 from failover.http.connection_limiter import ConnectionLimiter
 from failover.http.server import listen
 from failover.http.site import Site
+from failover.logs import player_logger
 from failover.net.interfaces import lan_ips
 from failover.rooms.conversion import encode
 from failover.rooms.guest_presence import REPORT_S, encode_report
@@ -25,7 +25,7 @@ from failover.rooms.link import Link
 from failover.rooms.machine import RoomView
 from failover.rooms.schema import Schema
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 PORTS = range(8350, 8370)
 CODE_LETTERS, CODE_LENGTH = "bcdfghjkmnpqrstvwxz", 7

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import logging
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 import trio
 
 import failover
+from failover.logs import player_logger
 from failover.rooms import MovesDiscarded, log_filter, open_room
 from tests.support.world import virtual_surroundings
 from tests.unit.rooms.support.games import Diary
@@ -41,19 +41,14 @@ async def test_a_kick_a_pause_a_split_and_a_rejoin_log_no_warning(party, caplog,
 async def test_the_program_around_a_room_keeps_its_warnings(party, caplog):
     surroundings = virtual_surroundings(open_lan_sockets=party.lan.open)
     async with open_room(Diary, transport=party.air.transport(), surroundings=surroundings):
-        log_as("divergence", "the states differ")
+        logging.getLogger("failover").warning("the states differ")
     assert warnings(caplog) == ["the states differ"]
-
-
-def log_as(module, message, exc_info=None):
-    log = logging.getLogger("failover")
-    log.handle(log.makeRecord(log.name, logging.WARNING, f"failover/node/{module}.py", 1, message, (), exc_info))
 
 
 async def test_a_traceback_is_kept_without_the_low_level_message(nursery, caplog):
     async def in_room(task_status):
         log_filter.filter_below(trio.lowlevel.current_task())
-        log_as("server_runner", "the server function failed", (KeyError, KeyError("bug"), None))
+        logging.getLogger("failover").warning("the server function failed", exc_info=KeyError("bug"))
         task_status.started()
 
     await nursery.start(in_room)
@@ -69,6 +64,13 @@ async def test_a_blocked_port_and_a_full_disk_are_reported_once(party, caplog, m
     assert [each.split(": ")[-1] for each in warnings(caplog)] == ["the port is taken", "the disk is full"]
 
 
-def test_each_plain_module_exists_once():
-    modules = [path.stem for path in Path(failover.__file__).parent.glob("n*/**/*.py")]
-    assert [name for name in log_filter.PLAIN_MODULES if modules.count(name) != 1] == []
+async def test_a_warning_for_players_is_kept_whichever_file_logs_it(nursery, caplog):
+    async def in_room(task_status):
+        log_filter.filter_below(trio.lowlevel.current_task())
+        player_logger().warning("the relay is down")
+        logging.getLogger("failover").warning("the term has changed")
+        task_status.started()
+
+    await nursery.start(in_room)
+    assert warnings(caplog) == ["the relay is down"]
+    assert (caplog.records[0].name, caplog.records[0].funcName) == ("failover", "in_room")

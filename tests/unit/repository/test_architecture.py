@@ -33,7 +33,7 @@ PURE_LIBRARY = {
 IMPURE_BUILTINS = {"open", "print", "input", "hash", "id", "exec", "eval", "__import__"}
 WORDS_OF_THE_CORE = {"failover.raft.messages", "failover.raft.effects", "failover.raft.membership"}
 # `net` carries messages without interpreting them, and `storage` only persists the values that the core emits.
-BELOW = ("failover.ids", "failover.errors", "failover.inherited_files", "failover.encoding")
+BELOW = ("failover.ids", "failover.errors", "failover.logs", "failover.inherited_files", "failover.encoding")
 MAY_IMPORT = {
     "net": (*BELOW, "failover.net"),
     "storage": (*BELOW, "failover.storage", *WORDS_OF_THE_CORE),
@@ -45,6 +45,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.rooms",
         "failover.encoding.displayed_text",
         "failover.http",
+        "failover.logs",
         "failover.machines.coding",
         "failover.net.interfaces",
         "failover.net.rate_limit",
@@ -337,3 +338,10 @@ def test_ci_runs_the_test_command_from_the_readme_with_the_all_option():
     commands = [line for line in readme if line.startswith("python3 tests/check_python.py && python3 -m venv")]
     assert len(commands) == 2
     assert (ROOT / ".ci" / "run").read_text(encoding="utf-8").splitlines()[-1] == f"{commands[1]} --all"
+
+
+def test_rooms_log_only_through_the_player_logger():
+    """A room would hide any other logger's warnings."""
+    modules = [name for name in SOURCES if name.startswith("failover/rooms/")]
+    assert modules
+    assert [name for name in modules if 'getLogger("failover' in (ROOT / name).read_text("utf-8")] == []

@@ -13,7 +13,7 @@ from tests.unit.repository.support.syntax import parse, walk
 
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
-    "failover": "ids errors inherited_files events encoding raft storage net state settings messages node"
+    "failover": "ids errors logs inherited_files events encoding raft storage net state settings messages node"
     " member member_thread witness __init__ machines http rooms testing service sidecar cli",
     "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
     " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
