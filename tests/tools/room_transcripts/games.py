@@ -1,0 +1,85 @@
+"""The games in the recorded transcripts. Any change to them needs a new recording.
+
+`Logbook` uses only what release 0.2.0 has.
+"""
+
+from dataclasses import dataclass, field
+
+from failover import rooms
+from failover.rooms import Game, InvalidMove, move, timer
+
+
+class Logbook(Game[list[str]]):
+    """Records what each call sees. Every method sometimes fails."""
+
+    id = "org.example.logbook"
+    max_players = 3
+    max_spectators = 2
+
+    def note(self, lines, ctx, text):
+        lines.append(f"{text} at {ctx.time} with {[each.name for each in ctx.players]}")
+        outcome = ctx.random.randint(1, 10)
+        if outcome == 1:
+            raise InvalidMove("Not now.")
+        if outcome == 2:
+            raise KeyError(text)
+
+    def setup(self, ctx):
+        lines = []
+        self.note(lines, ctx, "setup")
+        return lines
+
+    @move
+    def write(self, lines, ctx, number: int) -> int:
+        ctx.start_timer(self.ring, number, number)
+        ctx.cancel_timer(self.ring, number + 1)
+        self.note(lines, ctx, f"write {ctx.player.seat}")
+        return len(lines)
+
+    @move
+    def finish(self, lines, ctx, number: int) -> None:
+        ctx.end({"winner": number})
+
+    @timer
+    def ring(self, lines, ctx, number: int):
+        self.note(lines, ctx, f"ring {number}")
+
+    def on_join(self, lines, ctx):
+        self.note(lines, ctx, f"join {ctx.player.seat}")
+
+    def on_disconnect(self, lines, ctx):
+        self.note(lines, ctx, f"disconnect {ctx.player.seat}")
+
+    def on_reconnect(self, lines, ctx):
+        self.note(lines, ctx, f"reconnect {ctx.player.seat}")
+
+    def on_leave(self, lines, ctx):
+        self.note(lines, ctx, f"leave {ctx.player.seat}")
+
+
+class OpenLogbook(Logbook):
+    join_in_progress = True
+
+
+GAMES = [Logbook, OpenLogbook]
+
+if hasattr(rooms, "lobby_move"):
+
+    @dataclass
+    class Table:
+        lines: list[str] = field(default_factory=list)
+
+    class PartyLogbook(OpenLogbook):
+        lobby_type = Table
+        guests = True
+
+        def note(self, lines, ctx, text):
+            ctx.emit(text)
+            super().note(lines, ctx, text)
+
+        @rooms.lobby_move
+        def choose(self, table, ctx, number: int) -> int:
+            self.note(table.lines, ctx, f"choose {ctx.player.seat}")
+            return len(table.lines)
+
+    GAMES.append(PartyLogbook)
