@@ -27,6 +27,7 @@ from failover.errors import (
     UsageError,
 )
 from failover.node.bootstrap.startup import NOTE_PORT
+from failover.node.membership.admission import DEPARTED
 from failover.node.runtime.surroundings import Surroundings
 
 RETRY_FIRST_S, RETRY_MAX_S = 5.0, 300.0
@@ -122,7 +123,7 @@ class WitnessedGame:
             return True
         except (BadTicket, NotAdmitted) as error:
             # A witness that was removed while it was offline can use its new ticket only as a new member.
-            if "permanently removed" in str(error) and self._set_storage_aside():
+            if DEPARTED in str(error) and self._set_storage_aside():
                 return False
             self._log.write(str(error))
             # The ticket was rejected. The witness may already be a member of this game, in which case it needs no

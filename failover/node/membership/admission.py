@@ -15,6 +15,8 @@ from failover.state.replica import Replica
 log = logging.getLogger("failover")
 
 REASON_SIZE_MAX = 200
+DEPARTED = "this member has been permanently removed; join with a new storage file to become a new member"
+"""Part of the protocol: a refusal carries only text, and a witness acts on this one."""
 DIFFERENT_START = (
     "The two copies of the game start from different states: they are different builds, or the state machine's "
     "constructor is not deterministic (draw random numbers in `apply`, with `context.random`)."

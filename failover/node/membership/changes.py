@@ -280,10 +280,7 @@ class MembershipChanges:
                 caller, "the id of the joining member is not a usable public key for the encryption handshake"
             )
         elif action.info.member in cluster_info.departed:
-            self._session.refuse(
-                caller,
-                "this member has been permanently removed; join with a new storage file to become a new member",
-            )
+            self._session.refuse(caller, admission.DEPARTED)
         elif action.info.member in cluster_info.members:
             self._session.answer(caller, ADMITTED)
         elif isinstance(action, AdmitWitness) and self._has_other_witness(action.info.member):
