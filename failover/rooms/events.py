@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Literal
-
-from failover.rooms.game import NO_SEAT, Player
-from failover.rooms.state import RoomState
 
 
 @dataclass(frozen=True)
@@ -227,34 +223,3 @@ RoomEvent = (
     | RoomClosed
 )
 """Any of the events that `Room.poll` returns."""
-
-
-def changes(before: RoomState, after: RoomState, me: bytes) -> Iterator[RoomEvent]:
-    """Yield the player and phase events that lead from one state to a later one."""
-    old, new = (
-        {each.id: each for each in (*room.players, *room.spectators) if not each.has_left and each.id != me}
-        for room in (before, after)
-    )
-    for player in old.values():
-        if player.id not in new:
-            yield _player_changed("left", player)
-    for player in new.values():
-        if player.id not in old and before.revision:  # the first state is not news
-            yield _player_changed("joined", player)
-        if player.is_connected != (player.id not in old or old[player.id].is_connected):
-            yield _player_changed("reconnected" if player.is_connected else "disconnected", player)
-    is_new_match = after.match != before.match
-    if is_new_match and before.phase == "playing":
-        yield PhaseChanged("over")
-    if is_new_match:
-        yield PhaseChanged("playing")
-    if me in after.refusals and (is_new_match or me not in before.refusals):
-        yield MoveRejected("on_join", after.refusals[me])
-    if after.start_refusal not in ("", before.start_refusal):
-        yield MoveRejected("ready", after.start_refusal)
-    if after.phase == "over" and (is_new_match or before.phase != "over"):
-        yield PhaseChanged("over")
-
-
-def _player_changed(change: str, player: Player) -> PlayerChanged:
-    return PlayerChanged(change, player.name, None if player.seat == NO_SEAT else player.seat)

@@ -18,7 +18,8 @@ if TYPE_CHECKING:  # type variables have defaults only from Python 3.13
     Lobby = typing_extensions.TypeVar("Lobby", covariant=True, default=Any)  # noqa: PLC0105
     Live = typing_extensions.TypeVar("Live", default=Any)
 else:
-    Lobby, Live = TypeVar("Lobby", covariant=True), TypeVar("Live")
+    Lobby = TypeVar("Lobby", covariant=True)  # noqa: PLC0105
+    Live = TypeVar("Live")
 
 log = player_logger()
 
@@ -36,6 +37,8 @@ DURING_MATCH = "_failover_during_match"
 NO_SEAT = -1
 """The seat number of a spectator. Of the game's rules, only a lobby move can see it."""
 GUEST_PREFIX = b"guest r"
+BOT_PREFIX = b"bot "
+"""The ids of guests and bots start with these prefixes."""
 BOT_DELAY_S = 1.0
 
 

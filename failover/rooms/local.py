@@ -6,15 +6,18 @@ from collections.abc import Callable, Sequence
 from typing import Any, Concatenate, Generic, cast
 
 from failover import Epoch, Generation, Term, UsageError
-from failover.rooms.context import RESULT
-from failover.rooms.conversion import Mismatch, encode
-from failover.rooms.event_log import EventLog, Inbox
 from failover.rooms.events import RoomEvent
-from failover.rooms.frame import Frame, Reader
 from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, RoomRandom, State
-from failover.rooms.referee import Referee, parse_reply
-from failover.rooms.schema import schema_of
-from failover.rooms.state import RoomState
+from failover.rooms.host.referee import Referee
+from failover.rooms.player.frame import Frame, Reader
+from failover.rooms.protocol import commands
+from failover.rooms.protocol.answers import parse_answer_untrusted
+from failover.rooms.protocol.commands import Command, Presence, encode_command, parse_command_untrusted
+from failover.rooms.protocol.event_log import EventLog, Inbox
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.context import RESULT
+from failover.rooms.rules.schema import schema_of
+from failover.rooms.values.conversion import Mismatch
 
 
 class LocalRoom(Generic[State]):
@@ -42,11 +45,12 @@ class LocalRoom(Generic[State]):
         """The object that `state` last returned, whose changes are stored before the next call."""
         self._edited_lobby: Any = None
         self._bugs: list[BaseException] = []
-        self._referee = Referee(self._schema, lambda _, bug: self._bugs.append(bug))
+        self._referee = Referee(self._schema, lambda _, bug: self._bugs.append(bug), checks_places=False)
         self._room = RoomState(version=game.version)
         self._epoch = Epoch(Generation(bytes(16)), Term(seed))
-        self._index, self._time = 0, 0.0
-        self._members: dict[bytes, tuple[str, bool]] = {}
+        self._index = 0
+        self._time = 0.0
+        self._members: dict[bytes, Presence] = {}
         self._events = EventLog()
         self._readers: dict[bytes, Reader] = {}
         self._live: dict[bytes, bytes] = {}
@@ -146,7 +150,7 @@ class LocalRoom(Generic[State]):
         """Make a move for the player in `seat`, and return its value. Raises InvalidMove if it is rejected."""
         move = self._schema.find("move", method)
         try:
-            command = ["move", self._room.match, move.name, move.encode_arguments(args, kwargs)]
+            command = commands.Move(self._room.match, move.name, move.encode_arguments(args, kwargs))
         except Mismatch as error:
             raise InvalidMove(str(error)) from None
         result: Result = move.result.load(self._apply(command, self._find(seat).id))
@@ -157,17 +161,17 @@ class LocalRoom(Generic[State]):
         end = self._time + seconds
         while (timers := self._room.timers) and self._time < timers[0].deadline < end:
             self._time = timers[0].deadline
-            self._apply(["tick"])
+            self._apply(commands.Tick())
         self._time = end
-        self._apply(["tick"])
+        self._apply(commands.Tick())
 
     def ready(self, seat: int | str, is_ready: bool = True) -> None:
         """Mark the player in `seat` as ready. The next match starts once everyone is."""
-        self._apply(["ready", bool(is_ready)], self._find(seat).id)
+        self._apply(commands.Ready(bool(is_ready)), self._find(seat).id)
 
     def start(self) -> None:
         """Start the next match, as if every player had called `Room.ready`."""
-        self._apply(["start"], next((each.id for each in self._room.people if each.is_owner), None))
+        self._apply(commands.Start(), next((each.id for each in self._room.people if each.is_owner), None))
 
     def rematch(self) -> None:
         """The same as `start`."""
@@ -178,36 +182,39 @@ class LocalRoom(Generic[State]):
 
         With `plays=False`, add a spectator. Raises InvalidMove if `Game.on_join` refuses the seat.
         """
-        member, inbox = b"member %d" % self._index, Inbox()
+        member = b"member %d" % self._index
+        inbox = Inbox()
         inbox.follow(self._events, self._room, member, self._index)
         try:
-            self._apply(["enter", member, name, plays])
+            self._apply(commands.Enter(member, name, plays))
         finally:
             if self._room.find(member) is not None:
-                self._members[member], self._readers[member] = (name, True), Reader(self._schema, inbox)
+                self._members[member] = Presence(member, name, True)
+                self._readers[member] = Reader(self._schema, inbox)
                 self._readers[member].advance(self._room, member)
         if member in self._room.refusals:
             raise InvalidMove(self._room.refusals[member])
 
     def watch(self, seat: int | str) -> None:
         """Make the player in `seat` give it up and watch."""
-        self._apply(["watch", True], self._find(seat).id)
+        self._apply(commands.Watch(True), self._find(seat).id)
 
     def take_seat(self, name: str) -> None:
         """Give a free seat to someone who has chosen to watch."""
-        self._apply(["watch", False], self._find(name).id)
+        self._apply(commands.Watch(False), self._find(name).id)
 
     def disconnect(self, seat: int | str) -> None:
         """Disconnect the player in `seat`."""
-        self._set_member(self._find(seat).id, (self._find(seat).name, False))
+        self._set_connected(self._find(seat), False)
 
     def reconnect(self, seat: int | str) -> None:
         """Reconnect the player in `seat`."""
-        self._set_member(self._find(seat).id, (self._find(seat).name, True))
+        self._set_connected(self._find(seat), True)
 
     def leave(self, seat: int | str) -> None:
         """Make the player in `seat` leave for good."""
-        self._set_member(self._find(seat).id, None)
+        del self._members[self._find(seat).id]
+        self._apply_members()
 
     def _find(self, seat: int | str) -> Player:
         if not isinstance(seat, str):
@@ -220,12 +227,12 @@ class LocalRoom(Generic[State]):
     def _frame(self, me: Player | None = None) -> Frame:
         return Frame(self._schema, self._room, me)
 
-    def _set_member(self, member: bytes, name_and_presence: tuple[str, bool] | None) -> None:
-        if name_and_presence is None:
-            del self._members[member]
-        else:
-            self._members[member] = name_and_presence
-        self._apply(["members", [(each, *values) for each, values in self._members.items()]])
+    def _set_connected(self, player: Player, is_connected: bool) -> None:
+        self._members[player.id] = Presence(player.id, player.name, is_connected)
+        self._apply_members()
+
+    def _apply_members(self) -> None:
+        self._apply(commands.Members(tuple(self._members.values())))
 
     def _store_edits(self) -> None:
         if self._edited is not None:
@@ -233,18 +240,20 @@ class LocalRoom(Generic[State]):
         if self._edited_lobby is not None:
             self._room = self._schema.store_lobby(self._room, self._edited_lobby)
 
-    def _apply(self, command: Sequence[object], sender: bytes | None = None) -> object:
+    def _apply(self, command: Command, sender: bytes | None = None) -> object:
         self._store_edits()
         self._edited = self._edited_lobby = None
         self._index += 1
         self._bugs.clear()
         random = RoomRandom(self._epoch, self._index, self._time)
         before = self._room
-        self._room, reply = self._referee.run(before, encode(command), sender, self._time, random)
+        # The command and its answer are encoded, so that the values are checked and copied as on a network.
+        received = parse_command_untrusted(encode_command(command))
+        self._room, answer = self._referee.run(before, received, sender, self._time, random)
         self._events.on_change(before, self._room, self._index)
         if self._bugs:
             raise self._bugs[0]
-        _, error, value = parse_reply(reply)
+        error, value = parse_answer_untrusted(answer.encode()).outcome
         if error is not None:
             raise InvalidMove(error)
         return value

@@ -4,23 +4,25 @@ from __future__ import annotations
 
 import typing
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
 from types import UnionType
-from typing import Any, Protocol, cast
+from typing import Any, Protocol
 
 import trio
 
 import failover
 from failover import ListedGame, UsageError
 from failover.node.runtime.loop_thread import LoopThread
-from failover.rooms import log_filter
+from failover.rooms import tryout
 from failover.rooms.game import Game, Live, Lobby, Player
 from failover.rooms.reply import is_in_trio
 from failover.rooms.room import Room, View
+from failover.rooms.rules.schema import schema_of
 from failover.rooms.saved import SavedRoom
-from failover.rooms.schema import schema_of
-from failover.rooms.tryout import run_session
+from failover.rooms.session import log_filter
+from failover.rooms.session.options import RoomOptions
+from failover.rooms.session.session import Session, open_session
 
 
 class GameTypes(Protocol[View, Lobby, Live]):  # type: ignore[misc]  # `Room` also accepts a `Live`
@@ -68,7 +70,9 @@ def create_room(
             `settings`. With `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and
             `guest_bind` is the IP address for `Room.url`.
     """
-    return _open_in_thread(game, None, name, listed, {**options, "relay": relay, "plays": plays})
+    return _open_in_thread(
+        _room_options(game, None, name=name, listed=listed, plays=plays, relay=relay, network=options)
+    )
 
 
 def join_room(
@@ -102,7 +106,7 @@ def join_room(
     """
     if not isinstance(code, str):
         raise UsageError(f"code must be a room's code or ticket, got {code!r}")
-    return _open_in_thread(game, code, name, False, {**options, "relay": relay, "plays": plays})
+    return _open_in_thread(_room_options(game, code, name=name, plays=plays, relay=relay, network=options))
 
 
 def resume_room(
@@ -126,7 +130,8 @@ def resume_room(
     """
     if not isinstance(saved, SavedRoom):
         raise UsageError(f"saved must be an item from saved_rooms(), got {saved!r}")
-    return _open_in_thread(game, saved, saved.name, False, {**options, "relay": relay})
+    plays = options.pop("plays", True)
+    return _open_in_thread(_room_options(game, saved, name=saved.name, plays=plays, relay=relay, network=options))
 
 
 @asynccontextmanager
@@ -145,13 +150,12 @@ async def open_room(
     This creates a room if `code` is None, joins one if it is a string, and resumes one if it is a `SavedRoom`. See
     `create_room` and `join_room` for the other arguments and the errors.
     """
-    listed, options = listed and code is None, {**options, "relay": relay, "plays": plays}
+    wanted = _room_options(game, code, name=name, listed=listed, plays=plays, relay=relay, network=options)
     if is_in_trio():
-        schema = schema_of(cast(type[Game[Any]], game))
-        async with run_session(schema, code, name, listed, options) as session:
-            yield Room(schema, session.link, session.request_close)
+        async with _open_session(wanted) as session:
+            yield Room(wanted.schema, session.link, session.request_close)
         return
-    thread = _start_thread(game, code, name, listed, options)
+    thread = _start_thread(wanted)
     try:
         yield await thread.opened
     finally:
@@ -170,33 +174,58 @@ def list_rooms(game: type[Game[Any]], seconds: float = 1.0) -> tuple[ListedGame,
     return trio.run(partial(failover.listed_games, within_s=seconds, application_id=schema_of(game).game.id))
 
 
-def _start_thread(
-    game: type[Any], target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
-) -> LoopThread[Room[Any]]:
+def _room_options(
+    game: type[Any],
+    target: str | SavedRoom | None,
+    *,
+    name: str,
+    listed: bool = False,
+    plays: bool,
+    relay: str | Sequence[str] | None,
+    network: dict[str, Any],
+) -> RoomOptions:
+    if not isinstance(target, str | SavedRoom | None):
+        raise UsageError(f"code must be a room's code or ticket, a saved room, or None, got {target!r}")
+    if isinstance(target, SavedRoom):
+        name = target.name
+    return RoomOptions(
+        schema=schema_of(game),
+        target=target,
+        name=name,
+        listed=listed and target is None,
+        plays=bool(plays),
+        network=network | {"relay": relay},
+    )
+
+
+def _open_session(options: RoomOptions) -> AbstractAsyncContextManager[Session]:
+    if tryout.is_active():
+        return tryout.open_tryout_session(options)
+    return open_session(options)
+
+
+def _start_thread(options: RoomOptions) -> LoopThread[Room[Any]]:
     """Start running a `Session` in a background thread."""
-    schema = schema_of(game)
 
     async def main(on_open: Callable[[Room[Any]], None]) -> None:
         log_filter.filter_below(trio.lowlevel.current_root_task())  # also covers callbacks from other threads
 
-        def close(is_leaving: bool) -> None:
-            session.request_close(is_leaving)
+        def close(wants_to_leave: bool) -> None:
+            session.request_close(wants_to_leave)
             thread.cancel()
             thread.join()
 
-        async with run_session(schema, target, name, listed, options) as session:
-            on_open(Room(schema, session.link, close))
-            await session.link.wait_until(lambda: False)
+        async with _open_session(options) as session:
+            on_open(Room(options.schema, session.link, close))
+            await session.link.notifier.wait_until(lambda: False)  # until the room is closed
 
     thread: LoopThread[Room[Any]] = LoopThread("room", main)
     thread.start()
     return thread
 
 
-def _open_in_thread(
-    game: type[Any], target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
-) -> Room[Any]:
-    thread = _start_thread(game, target, name, listed, options)
+def _open_in_thread(options: RoomOptions) -> Room[Any]:
+    thread = _start_thread(options)
     try:
         return thread.wait_until_open()
     except BaseException:

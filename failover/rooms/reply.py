@@ -38,11 +38,13 @@ class Reply(Future[_T]):
         if not is_in_trio():
             import asyncio  # noqa: PLC0415  # most programs do not need this slow import
 
-            loop, arrived = asyncio.get_running_loop(), asyncio.Event()
+            loop = asyncio.get_running_loop()
+            arrived = asyncio.Event()
             self.add_done_callback(lambda _: loop.is_closed() or loop.call_soon_threadsafe(arrived.set))
             await arrived.wait()
             return
-        done, run_soon = trio.Event(), trio_caller()
+        done = trio.Event()
+        run_soon = trio_caller()
         self.add_done_callback(lambda _: run_soon(done.set))
         await done.wait()
 

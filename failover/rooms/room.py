@@ -13,10 +13,7 @@ from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
 from failover import UsageError
-from failover.rooms.context import RESULT
-from failover.rooms.conversion import Mismatch
 from failover.rooms.events import RoomClosed, RoomEvent
-from failover.rooms.frame import Frame, Reader
 from failover.rooms.game import (
     NO_SEAT,
     Arguments,
@@ -28,9 +25,15 @@ from failover.rooms.game import (
     Result,
     has_guests,
 )
-from failover.rooms.link import Call, Link
+from failover.rooms.player import kicking
+from failover.rooms.player.frame import Frame, Reader
+from failover.rooms.player.link import Link, MemberTask
+from failover.rooms.player.outbox import Call
+from failover.rooms.protocol import commands
 from failover.rooms.reply import Reply
-from failover.rooms.schema import Schema
+from failover.rooms.rules.context import RESULT
+from failover.rooms.rules.schema import Schema
+from failover.rooms.values.conversion import Mismatch
 
 View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
 
@@ -48,7 +51,9 @@ class Room(Generic[View, Lobby, Live]):
     __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]  # accepts fewer than three types
 
     def __init__(self, schema: Schema, link: Link, close: Callable[[bool], None]) -> None:
-        self._schema, self._link, self._close = schema, link, close
+        self._schema = schema
+        self._link = link
+        self._close = close
         self._lock = threading.Lock()
         self._reader = Reader(schema, link.inbox)
         self._unread: deque[RoomEvent] = deque()
@@ -63,7 +68,7 @@ class Room(Generic[View, Lobby, Live]):
         Args:
             timeout: If there are no events, wait up to this many seconds for one.
         """
-        change = self._link.next_change() if timeout > 0 else None
+        change = self._link.notifier.next_change() if timeout > 0 else None
         events = self._take_events()
         if change is None or events:
             return events
@@ -141,7 +146,8 @@ class Room(Generic[View, Lobby, Live]):
     @property
     def player(self) -> Player:
         """This player, as in `players` during a match and in `lineup` at other times, or else as a spectator."""
-        frame, link = self._frame, self._link
+        frame = self._frame
+        link = self._link
         return frame.room.as_current(frame.me or Player(NO_SEAT, link.name, link.id), self._schema.game)
 
     @property
@@ -158,7 +164,8 @@ class Room(Generic[View, Lobby, Live]):
     @property
     def is_host(self) -> bool:
         """Whether this computer is the host right now. Games need this only for display."""
-        return self._link.is_host
+        member = self._link.member
+        return member is not None and member.is_host
 
     @property
     def failures_survived(self) -> int:
@@ -167,7 +174,10 @@ class Room(Generic[View, Lobby, Live]):
         The value is 0 with fewer than three computers, and when one computer is the only link between the others.
         It can be 0 for a few seconds after a player joins or leaves, so warn the players only if it stays there.
         """
-        return self._link.failures_survived
+        member = self._link.member
+        if member is None:
+            return 0
+        return max(0, member.failures_survived)
 
     @property
     def survives_crash(self) -> bool:
@@ -176,22 +186,23 @@ class Room(Generic[View, Lobby, Live]):
         Two computers are enough, because a computer that keeps running reports the crash to the other. The value
         can be False for about a second after a player joins or leaves.
         """
-        return self._link.survives_crash
+        member = self._link.member
+        return member is not None and member.survives_crash
 
     @property
     def is_paused(self) -> bool:
         """Whether the room is waiting for missing players; see `Paused`."""
-        return self._link.paused is not None
+        return self._link.connectivity.paused is not None
 
     @property
     def is_split(self) -> bool:
         """Whether other players have their own copy of this game; see `Split`."""
-        return bool(self._link.split)
+        return bool(self._link.connectivity.split)
 
     @property
     def is_closed(self) -> bool:
         """Whether the room has been closed, by this program or because the player was kicked."""
-        return self._link.is_closed
+        return self._link.notifier.is_closed
 
     @property
     def code(self) -> str:
@@ -204,12 +215,12 @@ class Room(Generic[View, Lobby, Live]):
         codes still reopen a player's saved room. It is empty while the room is connecting. If this computer cannot
         offer short codes, the value is the ticket.
         """
-        return self._link.code or self._link.ticket
+        return self._link.invitation.code_or_ticket
 
     @property
     def ticket(self) -> str:
         """A long invitation to paste into a chat. It works from any network that can reach one of the players."""
-        return self._link.ticket
+        return self._link.invitation.ticket
 
     @property
     def url(self) -> str:
@@ -221,8 +232,7 @@ class Room(Generic[View, Lobby, Live]):
         """
         if not has_guests(self._schema.game):
             raise UsageError(f"a room has a url only if its game sets {self._schema.qualified('guests')} = True")
-        self._link.is_url_shown = True
-        return self._link.url
+        return self._link.guest_url.show()
 
     def qr_code(self, scale: int = 8) -> bytes:
         """Return `url` as a QR code in a PNG image, with `scale` pixels for each square."""
@@ -240,7 +250,7 @@ class Room(Generic[View, Lobby, Live]):
         It is "internet" while this computer is connected to the room's relay, and otherwise "lan". It is "nowhere"
         while the room has no code or is closed. `ReachChanged` reports why the relay is unavailable.
         """
-        return "nowhere" if self._link.is_closed else self._link.reach
+        return "nowhere" if self._link.notifier.is_closed else self._link.invitation.reach
 
     def time_left(
         self,
@@ -251,8 +261,11 @@ class Room(Generic[View, Lobby, Live]):
     ) -> float | None:
         """Return the seconds until a timer fires, or None if it is not running: `time_left(Cards.out_of_time)`."""
         timer = self._schema.find("timer", method)
-        key, latest = (timer.name, timer.encode_arguments(args, kwargs)), self._link.latest
-        return None if latest is None else latest[0].time_left(*key, self._link.room_time())
+        arguments = timer.encode_arguments(args, kwargs)
+        latest = self._link.publisher.latest
+        if latest is None:
+            return None
+        return latest.room.time_left(timer.name, arguments, self._link.publisher.room_time())
 
     # --- acting ---
 
@@ -277,7 +290,8 @@ class Room(Generic[View, Lobby, Live]):
             arguments = move.encode_arguments(args, kwargs)
         except Mismatch as error:
             return self._rejected(move.name, str(error))
-        return self._send(move.name, ["move", self._frame.room.match, move.name, arguments], move.result.load)
+        command = commands.Move(self._frame.room.match, move.name, arguments)
+        return self._send(move.name, command, move.result.load)
 
     def publish(self, value: Live) -> None:
         """Replace this player's value in everyone's `live`, such as a position. Call it as often as every frame.
@@ -296,22 +310,22 @@ class Room(Generic[View, Lobby, Live]):
         The match starts when all connected players are ready and there are at least `Game.min_players`. Players
         who are disconnected at that moment become spectators.
         """
-        return self._send("ready", ["ready", bool(is_ready)])
+        return self._send("ready", commands.Ready(bool(is_ready)))
 
     def start(self) -> Reply[None]:
         """Start the next match without waiting for everyone to be ready. Only the owner can do this."""
-        return self._send("start", ["start"])
+        return self._send("start", commands.Start())
 
     def watch(self) -> Reply[None]:
         """Give up the seat between matches, and stay as a spectator who gets none until `take_seat`.
 
         This needs one of the `Game.max_spectators` places. To enter a room that way, pass `plays=False`.
         """
-        return self._send("watch", ["watch", True])
+        return self._send("watch", commands.Watch(True))
 
     def take_seat(self) -> Reply[None]:
         """Take a free seat after `watch`. During a match, this needs `Game.join_in_progress`."""
-        return self._send("take_seat", ["watch", False])
+        return self._send("take_seat", commands.Watch(False))
 
     def add_bot(self, name: str = "Bot") -> Reply[None]:
         """Give a free seat to a bot; see `Game.run_on_host`. Only the owner can do this, between matches."""
@@ -319,7 +333,7 @@ class Room(Generic[View, Lobby, Live]):
             return self._rejected(
                 "add_bot", f"A bot's name must be 1 to 64 printable characters, got {name!r:.80}."
             )
-        return self._send("add_bot", ["add bot", name])
+        return self._send("add_bot", commands.AddBot(name))
 
     def kick(self, seat: int | str | Player) -> Reply[None]:
         """Remove another player, a spectator, a bot or the witness for good. Only the owner can do this.
@@ -332,26 +346,16 @@ class Room(Generic[View, Lobby, Live]):
         """
         if not self.is_owner:
             return self._rejected("kick", "Only the room's owner can do that.")
-        room = self._frame.room
-        numbered = [*room.players, *(each for each in room.spectators if each.is_connected)]
-        if isinstance(seat, str):
-            chosen = [each for each in (*room.players, *room.spectators) if each.name == seat]
-        else:
-            chosen = (
-                [seat] if isinstance(seat, Player) else [each for at, each in enumerate(numbered) if at == seat]
-            )
-        # Of several people with one name, take the latest arrival.
-        player = next((each for each in chosen[::-1] if room.find(each.id) and each.id != self._link.id), None)
-        if player is not None and (player.is_bot or player.is_guest):
-            return self._send("kick", ["remove bot" if player.is_bot else "ban", player.id])
-        witness = self._link.witness
-        target = player or (witness if witness and seat in ("witness", witness.name) else None)
+        player = kicking.find_player(self._frame.room, seat, self._link.id)
+        if player is not None and player.is_bot:
+            return self._send("kick", commands.RemoveBot(player.id))
+        if player is not None and player.is_guest:
+            return self._send("kick", commands.Ban(player.id))
+        target = player or kicking.find_witness(self._link.member, seat)
         if target is None:
             which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
             return self._rejected("kick", f"There is no other player {which}.")
-        reply: Reply[None] = Reply(self._refresh)
-        self._link.spawn("kick", lambda member: self._link.remove(member, target.id), reply)
-        return reply
+        return self._spawn("kick", partial(kicking.remove_member, self._link, target.id))
 
     def continue_alone(self) -> Reply[None]:
         """End a pause without the missing players, who count as disconnected until they return.
@@ -361,9 +365,7 @@ class Room(Generic[View, Lobby, Live]):
         """
         if not self.is_paused:
             return self._rejected("continue_alone", "The game is not paused.")
-        reply: Reply[None] = Reply(self._refresh)
-        self._link.spawn("continue_alone", lambda member: member.continue_alone(accept_loss=True), reply)
-        return reply
+        return self._spawn("continue_alone", lambda member: member.continue_alone(accept_loss=True))
 
     def rejoin(self) -> Reply[None]:
         """End a `Split` by giving up this copy of the game, and joining that of the first player in the event.
@@ -372,15 +374,13 @@ class Room(Generic[View, Lobby, Live]):
         moves that are still waiting to be sent are rejected. This copy may be paused, but the other one must be
         running. The other players on this side decide for themselves.
         """
-        if not (split := self._link.split):
+        if not (split := self._link.connectivity.split):
             return self._rejected("rejoin", "The game is not split.")
         if not split[0].has_host:
             return self._rejected(
                 "rejoin", f"{split[0].name}'s game is paused. You can join it once it continues."
             )
-        reply: Reply[None] = Reply(self._refresh)
-        self._link.spawn("rejoin", partial(self._link.rejoin, split[0].generation), reply)
-        return reply
+        return self._spawn("rejoin", partial(self._link.connectivity.rejoin, split[0].generation))
 
     def close(self) -> None:
         """Send any pending moves and disconnect. A `with` block does this for you.
@@ -413,46 +413,55 @@ class Room(Generic[View, Lobby, Live]):
         return self._reader.frame
 
     def _send(
-        self, name: str, command: list[object], load: Callable[[object], object] = lambda _: None
+        self, name: str, command: commands.Command, load: Callable[[object], object] = lambda _: None
     ) -> Reply[Any]:
         reply: Reply[Any] = Reply(self._refresh)
-        self._link.send(Call(name, command, reply, load, self._reader.run))
+        self._link.outbox.send(Call(name, command, reply, load, self._reader.run))
+        return reply
+
+    def _spawn(self, name: str, task: MemberTask) -> Reply[None]:
+        reply: Reply[None] = Reply(self._refresh)
+        self._link.spawn(name, task, reply)
         return reply
 
     def _rejected(self, name: str, reason: str) -> Reply[Any]:
         reply: Reply[Any] = Reply()
-        self._link.reject(name, reply, InvalidMove(reason))
+        self._link.notifier.reject(name, reply, InvalidMove(reason))
         return reply
 
     def _refresh(self) -> None:
         """Advance to the latest state, and queue the events that lead to it."""
         with self._lock:
-            if (latest := self._link.latest) is not None:
-                self._reader.advance(latest[0], self._link.id, latest[2])
+            latest = self._link.publisher.latest
+            if latest is not None:
+                self._reader.advance(latest.room, self._link.id, latest.run)
 
     def _take_events(self) -> list[RoomEvent]:
-        queued = self._link.events
         with self._lock:
-            notices = [queued.popleft() for _ in range(len(queued))]
-        self._refresh()
+            notices = self._link.notifier.take_events()
+        self._refresh()  # afterwards, so that the state is at least as new as the notices
         with self._lock:
             events, state_changed = self._reader.take()
-        last = len(notices) - (bool(notices) and isinstance(notices[-1], RoomClosed))
-        return [*events, *notices[:last], *state_changed, *notices[last:]]
+        if notices and isinstance(notices[-1], RoomClosed):  # no event may follow this one
+            return [*events, *notices[:-1], *state_changed, notices[-1]]
+        return [*events, *notices, *state_changed]
 
 
 class _Events:
     """The iterator that `Room.events` returns. Unlike an async generator, it can be abandoned safely."""
 
     def __init__(self, room: Room[Any], link: Link, unread: deque[RoomEvent]) -> None:
-        self._room, self._link, self._unread = room, link, unread
+        self._room = room
+        self._link = link
+        self._unread = unread
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> RoomEvent:
         while not self._unread:
-            change, is_closed = self._link.next_change(), self._link.is_closed
+            change = self._link.notifier.next_change()
+            is_closed = self._link.notifier.is_closed
             self._unread.extend(self._room.poll())
             if self._unread:
                 break

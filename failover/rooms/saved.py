@@ -19,7 +19,7 @@ import re
 import secrets
 import time
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -28,9 +28,9 @@ import platformdirs
 from failover import StorageFailed
 from failover.logs import player_logger
 from failover.node.bootstrap.archives import Archive, archives_in
-from failover.rooms.codes import key_of
+from failover.rooms.codes import TICKET_PREFIX, key_of
 from failover.rooms.game import Game
-from failover.rooms.schema import schema_of
+from failover.rooms.rules.schema import schema_of
 
 log = player_logger()
 
@@ -68,6 +68,15 @@ class Summary:
     code: str = ""
     keys: frozenset[str] = frozenset()
     """The `key_of` every code and ticket that is known to have led to the room."""
+
+    @property
+    def identifies_room(self) -> bool:
+        """Whether `keys` shows which tickets lead to the room. Older summaries have only a code."""
+        return any(key.startswith(TICKET_PREFIX) for key in self.keys)
+
+    def with_keys(self, *keys: str) -> Summary:
+        """Return the summary with more keys. Empty ones are skipped."""
+        return replace(self, keys=self.keys | {key for key in keys if key})
 
 
 def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedRoom]:
@@ -111,9 +120,14 @@ def _played_archives(folder: Path) -> list[Archive]:
     return [each for each in archives_in(folder) if each.has_play]
 
 
+def archive_of(room: SavedRoom) -> Archive | None:
+    """Return the archive if a room is one that was given up."""
+    return next((each for each in archives_in(room.path.parent) if each.path == room.path), None)
+
+
 def unarchived(game: type[Game[Any]], room: SavedRoom) -> Path:
     """Return the storage file of a saved room. If the room is an archive, turn it into an ordinary room first."""
-    archive = next((each for each in archives_in(room.path.parent) if each.path == room.path), None)
+    archive = archive_of(room)
     if archive is None:
         return room.path
     path = _unused_path(room.path.parent)

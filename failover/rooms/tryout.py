@@ -25,10 +25,10 @@ import trio
 
 import failover
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
-from failover.rooms.link import Link
-from failover.rooms.saved import FOLDER_VARIABLE, SavedRoom
-from failover.rooms.schema import Schema
-from failover.rooms.session import Session
+from failover.rooms.player.link import Link
+from failover.rooms.saved import FOLDER_VARIABLE
+from failover.rooms.session.options import RoomOptions
+from failover.rooms.session.session import Session, open_session
 
 VARIABLE = "FAILOVER_TRY"
 POLL_S = 0.05
@@ -63,34 +63,40 @@ class Tryout:
         return any((self.folder / self.name).glob("*/*.json"))
 
 
+def is_active() -> bool:
+    """Return whether `failover try` has started this process."""
+    return bool(os.environ.get(VARIABLE))
+
+
 @asynccontextmanager
-async def run_session(
-    schema: Schema, target: str | SavedRoom | None, name: str, listed: bool, options: dict[str, Any]
-) -> AsyncIterator[Session]:
-    """Run a `Session`. Under `failover try`, the command's room and name replace `target` and `name`."""
-    if not (value := os.environ.get(VARIABLE)):
-        session = Session(schema, target, name, listed, options)
-        async with session.running():
-            yield session
-        return
-    folder, name, order, wait_s = json.loads(value)
-    me, deadline = Tryout(Path(folder), name), trio.current_time() + wait_s
+async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
+    """Open a session in which the command's room and name replace those that the program has asked for."""
+    folder, name, order, wait_s = json.loads(os.environ[VARIABLE])
+    me = Tryout(Path(folder), name)
+    deadline = trio.current_time() + wait_s
     starting = [Tryout(me.folder, each) for each in order]
-    me.marker("minimum").write_text(str(schema.game.min_players))
-    me.marker("capacity").write_text(str(schema.game.max_players + schema.game.max_spectators))
+    game = options.schema.game
+    me.marker("minimum").write_text(str(game.min_players))
+    me.marker("capacity").write_text(str(game.max_players + game.max_spectators))
     async with AsyncExitStack() as stack:
         try:
             if not me.has_saved_room:
                 await _wait_for(starting[: order.index(name)], deadline)  # so that the seats are always the same
                 await _lock(me)
             ticket = await _read_ticket(me.folder)
-            session = Session(schema, ticket, name, listed and ticket is None, _kept_local(options))
-            await stack.enter_async_context(session.running())
+            options = replace(
+                options,
+                target=ticket,
+                name=name,
+                listed=options.listed and ticket is None,
+                network=_kept_local(options.network),
+            )
+            session = await stack.enter_async_context(open_session(options))
             nursery = await stack.enter_async_context(open_unwrapping_nursery())
             stack.callback(me.mark, host=False)
             stack.callback(nursery.cancel_scope.cancel)
             nursery.start_soon(_publish, me, session.link, ticket is None)
-            while ticket is None and not session.link.is_closed:  # the next player needs the ticket
+            while ticket is None and not session.link.notifier.is_closed:  # the next player needs the ticket
                 await trio.sleep(POLL_S)
                 ticket = await _read_ticket(me.folder)
         finally:
@@ -133,12 +139,15 @@ async def _read_ticket(folder: Path) -> str | None:
 async def _publish(me: Tryout, link: Link, is_creator: bool) -> NoReturn:
     published = ""
     while True:
-        me.mark(host=link.is_host, safe=link.survives_crash)
-        if (link.is_host or (is_creator and not published)) and link.ticket not in ("", published):
+        member = link.member
+        is_host = member is not None and member.is_host
+        me.mark(host=is_host, safe=member is not None and member.survives_crash)
+        ticket = link.invitation.ticket
+        if (is_host or (is_creator and not published)) and ticket not in ("", published):
             with suppress(OSError):  # on Windows, while another player reads the file
-                me.marker("tmp").write_text(link.ticket)
+                me.marker("tmp").write_text(ticket)
                 me.marker("tmp").replace(me.folder / "ticket")
-                published = link.ticket
+                published = ticket
         await trio.sleep(POLL_S)
 
 

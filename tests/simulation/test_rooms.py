@@ -21,12 +21,15 @@ import pytest
 
 from failover import Settings, Timing, UsageError
 from failover.rooms import EventsMissed, Game, GameEvent, InvalidMove, PlayerChanged, Room, lobby_move, move, timer
-from failover.rooms.context import CallContext
-from failover.rooms.conversion import decode_untrusted
-from failover.rooms.link import Link
-from failover.rooms.machine import NOT_APPLIED, RoomMachine
-from failover.rooms.proposer import Proposer
-from failover.rooms.referee import BATCH_MAX, Referee, parse_reply
+from failover.rooms.host.proposer import Proposer
+from failover.rooms.host.referee import Referee
+from failover.rooms.machine import RoomMachine
+from failover.rooms.player.link import Link
+from failover.rooms.player.outbox import Outbox
+from failover.rooms.protocol.changes import NOT_APPLIED
+from failover.rooms.protocol.commands import BATCH_MAX, Batch, Enter, Move, Tick
+from failover.rooms.rules.calls import GameCaller
+from failover.rooms.rules.context import CallContext
 from failover.testing import Violation, simulate
 from tests.support.paths import ROOT
 from tests.unit.rooms.support.games import Diary
@@ -138,14 +141,16 @@ class Audit:
             (RoomMachine, "apply", self._apply),
             (Proposer, "_append", self._append),
             (Referee, "run", self._run),
-            (Referee, "_call", self._call),
+            (GameCaller, "call", self._call),
             (CallContext, "start_timer", self._start_timer),
-            (Link, "send", self._send),
+            (Outbox, "send", self._send),
+            (Link, "attach", self._attach),
         ):
             monkeypatch.setattr(kind, name, functools.partialmethod(_intercept, wrapper, getattr(kind, name)))
 
     def reset(self):
         self.runs, self.proposed, self.applied = {}, {}, {}
+        self.senders = {}
         self.sent = defaultdict(list)
         self.seen = defaultdict(list)
 
@@ -164,31 +169,35 @@ class Audit:
 
     def _run(self, original, referee, room, command, sender, now, *options):
         self._calls = []
-        result = original(referee, room, command, sender, now, *options)
-        match decode_untrusted(command):
-            case ["enter", *_]:  # the host runs this in place of a process's first tick
-                commands = [["tick"]]
-            case ["batch", moves]:
-                commands = [["move", *each] for each in moves[: len(parse_reply(result[1])[2])]]
+        room, answer = original(referee, room, command, sender, now, *options)
+        match command:
+            case Enter():  # the host runs this in place of a process's first tick
+                commands = [Tick()]
+            case Batch():
+                commands = command.moves[: len(answer.outcome.value)]
                 self.totals["batches"] += 1
-            case other:
-                commands = [other]
+            case _:
+                commands = [command]
         self.runs[referee] = now, commands, self._calls
-        return result
+        return room, answer
 
-    def _call(self, original, referee, name, player, arguments, move=None, time=None):
+    def _call(self, original, caller, room, time, name, player, *arguments):
         self._started = []
-        result = original(referee, name, player, arguments, move, time)
-        self._calls.append((name, player and player.id, time, self._started, referee._room.phase))
-        return result
+        room, value = original(caller, room, time, name, player, *arguments)
+        self._calls.append((name, player and player.id, time, self._started, room.phase))
+        return room, value
 
     def _start_timer(self, original, context, method, seconds):
         self._started.append(context.time + seconds)
         original(context, method, seconds)
 
-    def _send(self, original, link, call):
-        self.sent[link].append(call)
-        original(link, call)
+    def _attach(self, original, link, member):
+        self.senders[link.outbox] = member.id
+        original(link, member)
+
+    def _send(self, original, outbox, call):
+        self.sent[outbox].append(call)
+        original(outbox, call)
 
     def watch(self, room: Room):
         self.seen[room] += [event for event in room.poll() if isinstance(event, PlayerChanged)]
@@ -203,14 +212,14 @@ class Audit:
         """A process first sends a tick. Then come its answered calls, and perhaps one request in flight."""
         applied = defaultdict(list)
         for sender, _, commands, _ in entries:
-            if sender is not None and commands == [["tick"]]:
+            if sender is not None and commands == [Tick()]:
                 applied[sender].append([])
             elif sender is not None:
                 applied[sender][-1] += map(_without_match, commands)
-        for link, calls in self.sent.items():
+        for outbox, calls in self.sent.items():
             commands = [_without_match(call.command) for call in calls]
             answered = sum(call.reply.done() and _was_answered(call.reply) for call in calls)
-            runs = (run for run in applied[link.id] if answered <= len(run) <= answered + BATCH_MAX)
+            runs = (run for run in applied[self.senders[outbox]] if answered <= len(run) <= answered + BATCH_MAX)
             assert any(run == commands[: len(run)] for run in runs), "a move was lost, repeated or reordered"
             self.totals["moves"] += answered
 
@@ -246,7 +255,7 @@ def _intercept(target, wrapper, original, *args, **kwargs):
 
 
 def _without_match(command):
-    return command[2:] if command[0] == "move" else command
+    return (command.name, command.arguments) if isinstance(command, Move) else command
 
 
 def _was_answered(reply):

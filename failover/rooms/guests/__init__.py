@@ -10,5 +10,5 @@ guest can switch to another one at any time. docs/rooms/guest-protocol.md specif
     server.py       listens on a port, and announces the address
     web/            the JavaScript client and the built-in page
 
-The host's side is in `rooms.guest_referee` and `rooms.guest_presence`.
+The host's side is in `rooms.host.guests` and `rooms.host.guest_presence`.
 """

@@ -18,15 +18,18 @@ from failover import Closed, MalformedBytes, Member, OutcomeUnknown
 from failover.encoding.displayed_text import displayed_name, displayed_title
 from failover.http.messages import RETRY_AFTER, HttpError, Request, Response
 from failover.net.rate_limit import TokenBucket
-from failover.rooms.conversion import Mismatch, decode_untrusted, encode
-from failover.rooms.game import Player
-from failover.rooms.guest_referee import WRONG_CODE
+from failover.rooms.game import BOT_PREFIX, Player
 from failover.rooms.guests import report
 from failover.rooms.guests.json_values import SAFE_INTEGER, dumps, from_json_untrusted, to_json
 from failover.rooms.guests.pages import Pages
-from failover.rooms.link import Link
-from failover.rooms.machine import RoomView
-from failover.rooms.schema import Schema
+from failover.rooms.player.link import Link
+from failover.rooms.player.requests import send_command
+from failover.rooms.protocol import answers, commands
+from failover.rooms.protocol.answers import WRONG_CODE, LastCall, Outcome
+from failover.rooms.protocol.commands import Caller, Command
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.schema import Schema
+from failover.rooms.values.conversion import Mismatch, decode_untrusted
 
 HEARTBEAT_S = 1.0
 """A poll is answered after this long even without news, so that a guest notices a frozen member."""
@@ -60,7 +63,10 @@ class Gateway:
     def __init__(
         self, schema: Schema, pages: Pages, member: Member[RoomView], link: Link, unix_time: Callable[[], float]
     ) -> None:
-        self._schema, self._pages, self._member, self._link = schema, pages, member, link
+        self._schema = schema
+        self._pages = pages
+        self._member = member
+        self._link = link
         self._unix_time = unix_time
         self._reporter = report.Reporter(schema)
         self._reporting = trio.StrictFIFOLock()
@@ -113,9 +119,11 @@ class Gateway:
     # --- the routes ---
 
     async def _ping(self, body: dict[str, Any], address: str) -> str:
-        if not self._link.paused:
+        if not self._link.connectivity.paused:
             await self._member.read_barrier()
-        return dumps({"room": self._member.state.room.public_id, "is_paused": bool(self._link.paused)})
+        return dumps(
+            {"room": self._member.state.room.public_id, "is_paused": bool(self._link.connectivity.paused)}
+        )
 
     async def _hello(self, body: dict[str, Any], address: str) -> str:
         self._check_code(body, address)
@@ -132,24 +140,28 @@ class Gateway:
         )
 
     async def _join(self, body: dict[str, Any], address: str) -> str:
-        token_hash, name = _token_hash(body), _name(body)
+        token_hash = _token_hash(body)
+        name = _name(body)
         await self._member.read_barrier()
         if self._member.state.room.find_guest(token_hash) is None:
             code = self._check_code(body, address)
-            error, _ = await self._request(["join", token_hash, address, self._unix_time(), code, name])
-            if error is not None:
-                raise HttpError(403 if error == WRONG_CODE else 409, error)
+            caller = Caller(token_hash, address, self._unix_time())
+            outcome = await self._send(commands.GuestJoin(caller, code, name))
+            if outcome.error is not None:
+                is_revoked = code != self._member.state.room.guest_code
+                raise HttpError(403 if is_revoked else 409, outcome.error)
         return dumps({"room": self._member.state.room.public_id})
 
     async def _poll(self, body: dict[str, Any], address: str) -> str:
-        revision, event = _optional_count(body, "revision"), _optional_count(body, "event")
+        revision = _optional_count(body, "revision")
+        event = _optional_count(body, "event")
         guest_id = (await self._authenticate(body, address, "poll")).id
         if revision is not None and revision > self._member.state.room.revision:
             # If this member is still behind afterwards, the room has lost moves through `continue_alone`.
             await self._member.read_barrier()
         if _field(body, "wait", bool, True):
             with trio.move_on_after(HEARTBEAT_S):
-                await self._link.wait_until(lambda: self._member.state.room.revision != revision)
+                await self._link.notifier.wait_until(lambda: self._member.state.room.revision != revision)
         else:
             revision = None
         if self._member.state.room.revision == revision:
@@ -165,26 +177,30 @@ class Gateway:
 
     async def _call(self, body: dict[str, Any], address: str) -> str:
         guest_id = (await self._authenticate(body, address, "call")).id
-        number, call_id = _optional_count(body, "number"), _field(body, "id", str, "")
+        number = _optional_count(body, "number")
+        call_id = _field(body, "id", str, "")
         if not number or not re.fullmatch(r"[ -~]{0,32}", call_id):
             raise HttpError(
                 400, "A call needs a `number` of 1 or more, and an `id` of at most 32 ASCII characters."
             )
+        token_hash = _token_hash(body)
         guest = self._member.state.room.guests.get(guest_id)
-        if guest is not None and guest.token_hash == _token_hash(body) and number <= guest.number:
-            last_call: object = [guest.number, guest.call_id, guest.reply]  # the host would answer the same
+        last_call: LastCall | None
+        if guest is not None and guest.token_hash == token_hash and number <= guest.number:
+            last_call = guest.last_call  # the host would answer the same
         else:
             command = self._command(body)
             if not await self._includes_basis(body):
-                command = ["outdated"]  # only the host knows whether an earlier attempt has run the call
-            call = [number, call_id, command]
-            last_call = (await self._request(["guest", _token_hash(body), address, self._unix_time(), *call]))[1]
-        match last_call:
-            case [last, last_id, bytes(reply)] if (last, last_id) == (number, call_id):
-                return dumps({"revision": self._member.state.room.revision} | self._outcome(reply))
-            case [last, *_]:
-                raise HttpError(409, f"Another call has used the number {last}.", details={"number": last})
-        raise _unknown_guest()
+                command = commands.Outdated()  # only the host knows whether an earlier attempt has run the call
+            caller = Caller(token_hash, address, self._unix_time())
+            outcome = await self._send(commands.GuestCall(caller, number, call_id, command))
+            last_call = answers.last_call_in(outcome)
+        if last_call is None:
+            raise _unknown_guest()
+        if last_call.number != number or last_call.call_id != call_id:
+            message = f"Another call has used the number {last_call.number}."
+            raise HttpError(409, message, details={"number": last_call.number})
+        return dumps({"revision": self._member.state.room.revision} | self._outcome(last_call.reply))
 
     # --- helpers ---
 
@@ -202,41 +218,51 @@ class Gateway:
         return self._member.state.includes(generation, revision)
 
     def _heartbeat(self) -> dict[str, Any]:
-        room, paused = self._member.state.room, self._link.paused
+        room = self._member.state.room
+        paused = self._link.connectivity.paused
         return {
             "revision": room.revision,
-            "timers": report.timers(room, self._link.room_time()),
+            "timers": report.timers(room, self._link.publisher.room_time()),
             "is_paused": bool(paused),
             "missing": paused.missing if paused else (),
         }
 
     def _outcome(self, reply: bytes) -> dict[str, Any]:
-        name, error, plain = decode_untrusted(reply)
-        move, value = self._schema.methods["move"].get(name), None
-        if move is not None and error is None:
+        name, outcome = answers.parse_guest_answer_untrusted(reply)
+        if outcome.error is not None:
+            return {"rejected": answers.public_reason(outcome.error), "value": None}
+        value = None
+        if move := self._schema.methods["move"].get(name or ""):
             with suppress(Mismatch):  # the move was applied, but the host's rules return another type
-                value = to_json(move.result.load(plain))
-        return {"rejected": error and report.public_reason(error), "value": value}
+                value = to_json(move.result.load(outcome.value))
+        return {"rejected": None, "value": value}
 
-    def _command(self, body: dict[str, Any]) -> list[object]:
+    def _command(self, body: dict[str, Any]) -> Command:
         match _field(body, "type", str):
             case "move":
                 return self._move_command(body)
             case "ready":
-                return ["ready", _field(body, "is_ready", bool, True)]
-            case "watch" | "take_seat" as kind:
-                return ["watch", kind == "watch"]
-            case "start" | "leave" as kind:
-                return [kind]
+                return commands.Ready(_field(body, "is_ready", bool, True))
+            case "watch":
+                return commands.Watch(True)
+            case "take_seat":
+                return commands.Watch(False)
+            case "start":
+                return commands.Start()
+            case "leave":
+                return commands.Leave()
             case "add_bot":
-                return ["add bot", _name({"name": "Bot"} | body)]
+                return commands.AddBot(_name({"name": "Bot"} | body))
             case "kick":
                 target = _hex_field(body, "player")
-                return ["remove bot" if target.startswith(b"bot ") else "ban", target]
+                if target.startswith(BOT_PREFIX):
+                    return commands.RemoveBot(target)
+                return commands.Ban(target)
         raise HttpError(400, "`type` must be move, ready, watch, take_seat, start, add_bot, kick or leave.")
 
-    def _move_command(self, body: dict[str, Any]) -> list[object]:
-        name, moves = _field(body, "move", str), self._schema.methods["move"]
+    def _move_command(self, body: dict[str, Any]) -> commands.Move:
+        name = _field(body, "move", str)
+        moves = self._schema.methods["move"]
         if (move := moves.get(name)) is None:
             raise HttpError(400, f"Unknown move {name!r:.60}; the moves are: {', '.join(moves)}.")
         if (match := _optional_count(body, "match")) is None:
@@ -253,13 +279,13 @@ class Gateway:
                     arguments[key] = from_json_untrusted(move.arguments[key].root, data)
                 except Mismatch as error:
                     raise error.inside(f"{name}: {key}") from None
-            return ["move", match, name, move.encode_arguments((), arguments)]
+            return commands.Move(match, name, move.encode_arguments((), arguments))
         except (Mismatch, MalformedBytes) as error:
             raise HttpError(400, str(error)) from None
 
-    async def _request(self, command: list[object]) -> tuple[str | None, object]:
+    async def _send(self, command: Command) -> Outcome:
         async with self._in_flight:
-            return await self._link.request(self._member, encode(command))
+            return await send_command(self._member, command)
 
     async def _authenticate(self, body: dict[str, Any], address: str, limit: str) -> Player:
         token_hash = _token_hash(body)
@@ -275,7 +301,8 @@ class Gateway:
     def _check_code(self, body: dict[str, Any], address: str) -> str:
         """Return the room's code if the request has it. At the limit, even a right guess is refused."""
         typed = unicodedata.normalize("NFKC", _field(body, "code", str)[:256])
-        code, now = self._member.state.room.guest_code, trio.current_time()
+        code = self._member.state.room.guest_code
+        now = trio.current_time()
         buckets = self._bucket("guess", address), self._bucket("all guesses", None)
         if not all(each.has(now) for each in buckets):
             raise HttpError(429, "Too many wrong codes. Wait a moment, and try again.", RETRY_AFTER)

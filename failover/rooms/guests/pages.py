@@ -69,7 +69,8 @@ class Pages:
 
 
 def _response_for(file: Path) -> Response:
-    body, kind = file.read_bytes(), mimetypes.guess_type(file.name)[0] or "application/octet-stream"
+    body = file.read_bytes()
+    kind = mimetypes.guess_type(file.name)[0] or "application/octet-stream"
     if text_type := _TEXT_TYPES.get(file.suffix.lower()):
         kind = f"{text_type}; charset=utf-8"
         if body.startswith(_BYTE_ORDER_MARKS):  # browsers read a module as UTF-8, whatever its mark says

@@ -8,17 +8,18 @@ from typing import Any
 
 from failover import MalformedBytes
 from failover.logs import player_logger
-from failover.rooms.actions import Input, Offer, lobby_offers, match_offers
-from failover.rooms.context import RESULT
-from failover.rooms.conversion import Mismatch, encode
 from failover.rooms.failures import is_interruption
-from failover.rooms.frame import Frame
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
-from failover.rooms.machine import RoomView
-from failover.rooms.saved_types import saved_types
-from failover.rooms.schema import Schema
-from failover.rooms.state import RoomState
+from failover.rooms.player.frame import Frame
+from failover.rooms.protocol.answers import bug_reason, public_reason
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.actions import Input, Offer, lobby_offers, match_offers
+from failover.rooms.rules.context import RESULT
+from failover.rooms.rules.saved_types import saved_types
+from failover.rooms.rules.schema import Schema
+from failover.rooms.values.conversion import Mismatch, encode
 
 log = player_logger()
 
@@ -27,16 +28,20 @@ class Reporter:
     """Reports a room's state to guests. It caches the reports of the latest state."""
 
     def __init__(self, schema: Schema) -> None:
-        self._schema, self._game = schema, schema.game
+        self._schema = schema
+        self._game = schema.game
         self.title = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(schema.game).__name__)
-        self._revision, self._shared = -1, ""
+        self._revision = -1
+        self._shared = ""
         self._reports: dict[bytes, str] = {}
         self._failed: set[str] = set()
 
     def state(self, room: RoomState, guest: Player) -> str:
         """Return the `state` object for one guest, serialized."""
         if room.revision != self._revision:
-            self._revision, self._shared, self._reports = room.revision, dumps(self._public_part(room)), {}
+            self._shared = dumps(self._public_part(room))
+            self._reports = {}
+            self._revision = room.revision
         if guest.id not in self._reports:
             self._reports[guest.id] = f"{self._shared[:-1]},{dumps(self._private_part(room, guest))[1:]}"
         return self._reports[guest.id]
@@ -46,7 +51,8 @@ class Reporter:
         last = view.room.event_count
         after = last if after is None else max(after, view.room.guests[guest.id].events_before)
         recorded = view.events.between(max(after, saved_types(view.room).stale_events), last)
-        values, has_missed = [], len(recorded) != last - after
+        values = []
+        has_missed = len(recorded) != last - after
         for event in recorded:
             if event.to is None or guest.id in event.to:
                 try:
@@ -56,7 +62,8 @@ class Reporter:
         return {"event": last, "events": values, "has_missed_events": has_missed}
 
     def _public_part(self, room: RoomState) -> dict[str, Any]:
-        game, screens = self._game, room.screens(self._game)
+        game = self._game
+        screens = room.screens(self._game)
         rules = ("min_players", "max_players", "max_spectators", "join_in_progress")
         has_bots = has_actions(type(game)) or type(game).run_on_host is not Game.run_on_host
         return {
@@ -74,7 +81,8 @@ class Reporter:
 
     def _private_part(self, room: RoomState, guest: Player) -> dict[str, Any]:
         problems: list[str] = []
-        view, actions = self._schema.qualified("view"), self._schema.qualified("actions")
+        view = self._schema.qualified("view")
+        actions = self._schema.qualified("actions")
         return {
             "player": to_json(room.as_current(guest, self._game)),
             "seat": None if guest.is_spectator else guest.seat,
@@ -92,7 +100,7 @@ class Reporter:
             if is_interruption(error):
                 raise
             if problems is not None:
-                problems.append(f"Bug in {name}: {type(error).__name__}")
+                problems.append(bug_reason(name, type(error).__name__))
             if name not in self._failed:
                 self._failed.add(name)
                 log.exception("cannot send %s to a guest", name)
@@ -103,11 +111,6 @@ class Reporter:
         offered = {each.move for each in offers}
         offers += [each for each in lobby_offers(self._schema, room) if each.move not in offered]
         return list(map(_describe, offers))
-
-
-def public_reason(reason: str) -> str:
-    """Return a rejection's message without the text of an unexpected exception, which could hold hidden data."""
-    return re.sub(r"^(Bug in \S+): .*", r"\1. See the log on the computers.", reason, flags=re.DOTALL)
 
 
 def addresses(room: RoomState) -> list[str]:

@@ -17,13 +17,15 @@ from failover.http.server import listen
 from failover.http.site import Site
 from failover.logs import player_logger
 from failover.net.interfaces import lan_ips
-from failover.rooms.conversion import encode
-from failover.rooms.guest_presence import REPORT_S, encode_report
 from failover.rooms.guests.gateway import Gateway
 from failover.rooms.guests.pages import Pages
-from failover.rooms.link import Link
-from failover.rooms.machine import RoomView
-from failover.rooms.schema import Schema
+from failover.rooms.host.guest_presence import REPORT_S, encode_report
+from failover.rooms.player.guest_url import GuestUrl
+from failover.rooms.player.link import Link, LinkState
+from failover.rooms.player.requests import send_command
+from failover.rooms.protocol.commands import AnnounceGateway
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.schema import Schema
 
 log = player_logger()
 
@@ -49,13 +51,16 @@ class GatewayServer:
             ipaddress.ip_address(str(bind))
         except ValueError:
             raise UsageError(f"guest_bind must be one of this computer's IP addresses, got {bind!r}") from None
-        self._schema, self._surroundings, self._bind, self._port = schema, surroundings, bind, port
+        self._schema = schema
+        self._surroundings = surroundings
+        self._bind = bind
+        self._port = port
         self._pages = Pages(type(schema.game))
         self._printed = ""
 
     async def run(self, member: Member[RoomView], link: Link) -> None:
         """Serve guests from when the member has caught up until it stops."""
-        await link.wait_until(lambda: link.is_caught_up)
+        await link.notifier.wait_until(lambda: link.state is LinkState.ENTERED)
         with trio.move_on_after(ADDRESS_POLL_S):
             await _wait_until_current(member)
         if not member.state.is_current:
@@ -69,7 +74,7 @@ class GatewayServer:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(trio.serve_listeners, limiter.serve, listeners)
                 nursery.start_soon(_report_guests, member, gateway)
-                nursery.start_soon(self._print_url, link)
+                nursery.start_soon(self._print_url, link.guest_url)
                 with suppress(Closed, OutcomeUnknown):
                     await self._announce(member, link, listeners[0].socket.getsockname()[1])
                 nursery.cancel_scope.cancel()
@@ -86,38 +91,38 @@ class GatewayServer:
                     return await listen(_WILDCARDS[1] if self._bind in _WILDCARDS else self._bind, port)
                 except (failover.PortInUse, failover.BadAddress) as error:
                     problem = error
-            if link.gateway != "":
+            if not link.guest_url.has_failed:
                 log.warning("phones cannot connect to this computer: %s", problem)
-                link.gateway = ""
-                link.notify()
+                link.guest_url.on_listen_failed()
+                link.notifier.notify()
             await trio.sleep(ADDRESS_POLL_S)
 
     async def _announce(self, member: Member[RoomView], link: Link, port: int) -> NoReturn:
         while True:
             ips = lan_ips() if self._bind in _WILDCARDS else [self._bind]
             addresses = tuple(f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}" for ip in ips)
-            link.gateway = addresses[0]
+            link.guest_url.on_listening(addresses[0])
             if member.state.room.gateways.get(member.id) != addresses or not member.state.room.guest_code:
-                await link.request(member, encode(["gateway", addresses, *self._new_id_and_code()]))
-                link.notify()
+                await send_command(member, AnnounceGateway(addresses, *self._new_id_and_code()))
+                link.notifier.notify()
                 await trio.sleep(RETRY_S)
             with trio.move_on_after(ADDRESS_POLL_S):
-                await link.wait_until(lambda: not member.state.room.guest_code)
+                await link.notifier.wait_until(lambda: not member.state.room.guest_code)
 
     def _new_id_and_code(self) -> tuple[str, str]:
         entropy = self._surroundings.entropy
         code = "".join(CODE_LETTERS[int.from_bytes(entropy(4)) % len(CODE_LETTERS)] for _ in range(CODE_LENGTH))
         return entropy(8).hex(), code
 
-    async def _print_url(self, link: Link) -> None:
+    async def _print_url(self, url: GuestUrl) -> None:
         """Show the address of a game that does not show it itself, so that setting `guests` is enough."""
-        while not link.is_url_shown and sys.stderr is not None:
+        while not url.is_shown and sys.stderr is not None:
             await trio.sleep(PRINT_AFTER_S)
-            if link.url not in ("", self._printed) and not link.is_url_shown:
-                self._printed = link.url
+            if url.text not in ("", self._printed) and not url.is_shown:
+                self._printed = url.text
                 with suppress(OSError, ValueError):  # the terminal has been closed
                     sys.stderr.write(
-                        f"{_terminal_qr_code(link.url)}Phones on this network can join at {link.url}\n"
+                        f"{_terminal_qr_code(url.text)}Phones on this network can join at {url.text}\n"
                     )
                     sys.stderr.flush()
 

@@ -13,15 +13,15 @@ from typing import Any
 import trio
 
 from failover.member import Member
-from failover.rooms.actions import match_offers, random_call
 from failover.rooms.failures import describe
 from failover.rooms.game import ActionsFailed, Game, has_actions, has_guests
-from failover.rooms.host import serve
-from failover.rooms.link import Link
 from failover.rooms.machine import RoomMachine
+from failover.rooms.player.link import Link
 from failover.rooms.room import Room
-from failover.rooms.schema import schema_of
-from failover.rooms.session import room_settings
+from failover.rooms.rules.actions import match_offers, random_call
+from failover.rooms.rules.schema import schema_of
+from failover.rooms.session.members import serve_room
+from failover.rooms.session.options import room_settings
 from failover.settings import Settings
 from failover.testing.checkers import Violation
 from failover.testing.simulation.world import Program
@@ -76,7 +76,7 @@ class SimulatedRoom:
 
         return Program(
             machine=partial(RoomMachine, self._schema, on_bug),
-            serve=partial(serve, self._schema, partial(on_bug, "migrate"), on_bug=on_bug, call=call),
+            serve=partial(serve_room, self._schema, partial(on_bug, "migrate"), on_bug=on_bug, call=call),
             play=self._run_player,
             settings=room_settings(settings),
             traces_raft=False,
@@ -130,9 +130,11 @@ class SimulatedRoom:
 
         async with trio.open_nursery() as nursery:
             nursery.start_soon(forward_events)
-            nursery.start_soon(link.run, member)
+            nursery.start_soon(link.run)
             with trio.move_on_after(GATHER_S):
-                await link.wait_until(lambda: link.latest and len(link.latest[0].people) >= self.members)
+                await link.notifier.wait_until(
+                    lambda: link.publisher.latest and len(link.publisher.latest.room.people) >= self.members
+                )
             ready, seen_stage, choices_left = None, -1, 0
             while True:
                 await trio.sleep(rng.uniform(*ACT_EVERY_S))

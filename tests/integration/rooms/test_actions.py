@@ -10,8 +10,8 @@ import trio
 
 from failover import UsageError
 from failover.rooms import Game, InvalidMove, action, move
-from failover.rooms.actions import match_offers
 from failover.rooms.local import LocalRoom
+from failover.rooms.rules.actions import match_offers
 from failover.testing import simulate
 
 

@@ -11,9 +11,9 @@ from failover import Settings, Timing
 from failover.rooms import (
     EventsMissed,
     GameEvent,
-    event_log,
 )
 from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol import event_log
 from tests.unit.rooms.support.games import League
 
 TWO = ["Ada", "Ben"]

@@ -13,8 +13,9 @@ import trio
 import failover
 from failover import Overloaded
 from failover.rooms import move
-from failover.rooms.conversion import encode
-from failover.rooms.machine import NOT_APPLIED, RoomMachine
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.changes import NOT_APPLIED
+from failover.rooms.values.conversion import encode
 from tests.support.waiting import until
 from tests.support.world import DELAY_S
 from tests.unit.rooms.support.games import Diary, Journal
@@ -86,7 +87,7 @@ async def test_the_changes_that_build_on_a_skipped_entry_are_made_again(party, m
     monkeypatch.setattr(RoomMachine, "apply", lambda *call: (replies.append(apply(*call)), replies[-1])[1])
     async with trio.open_nursery() as nursery:
         for _ in range(8):  # with several in flight, one arrives while the removal is being committed
-            nursery.start_soon(spam, cyn.room._link._member)
+            nursery.start_soon(spam, cyn.room._link.member)
             await trio.sleep(DELAY_S / 2)
         kicked = ada.room.kick("Cyn")
         for number in range(40):

@@ -9,7 +9,7 @@ import trio
 
 from failover import NotAdmitted, UsageError, WrongVersion
 from failover.rooms import PlayerChanged, saved_rooms
-from failover.rooms.link import Link
+from failover.rooms.player.link import Link
 from tests.unit.rooms.support.games import Club, Diary, League
 
 TWO = ["Ada", "Ben"]
@@ -50,7 +50,7 @@ async def test_a_joiner_who_crashes_before_entering_does_not_keep_the_place(part
     game = type("Private", (Duel,), {"max_spectators": 0})
     ada = await party.open(game, "Ada")
 
-    async def never_enter(link, member):
+    async def never_enter(link):
         await trio.sleep_forever()
 
     with monkeypatch.context() as patch, trio.move_on_after(1):

@@ -10,7 +10,8 @@ import trio
 
 import failover
 from failover.logs import player_logger
-from failover.rooms import MovesDiscarded, log_filter, open_room
+from failover.rooms import MovesDiscarded, open_room
+from failover.rooms.session import log_filter
 from tests.support.world import virtual_surroundings
 from tests.unit.rooms.support.games import Diary
 

@@ -10,8 +10,9 @@ import trio
 
 import failover
 from failover import NetSettings, Settings, UsageError
-from failover.rooms import InvalidMove, LocalRoom, live, move
-from failover.rooms.conversion import encode
+from failover.rooms import InvalidMove, LocalRoom, move
+from failover.rooms.player import live
+from failover.rooms.values.conversion import encode
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary, League, Position
 
@@ -97,7 +98,7 @@ async def test_an_uncapped_frame_rate_sends_at_most_a_hundred_values_a_second(pa
 
 async def test_a_malformed_live_value_is_ignored(party):
     ada, ben = await party.match(League, TWO)
-    member = ben.room._link._member
+    member = ben.room._link.member
     for body in (b"x", member.new_key(), member.new_key() + b"\xff", member.new_key() + encode({"x": "1"})):
         member.send_unreliable(body, "all")
         await trio.sleep(0.1)

@@ -10,11 +10,11 @@ from dataclasses import replace
 import pytest
 import trio
 
+import failover
 from failover import NotAdmitted, StorageCorrupt, StorageInUse, Unreachable, WrongVersion
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.rooms import codes, saved_rooms
-from failover.rooms.session import Session
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 
 TWO = ("Ada", "Ben")
@@ -226,10 +226,10 @@ async def test_a_room_that_does_not_fit_the_rules_is_reported_and_left_unchanged
     await close(*laptops)
     before = saved_rooms(Diary)
 
-    async def refuse(*args, **kwargs):
+    def refuse(*args, **kwargs):
         raise WrongVersion("It does not fit.")
 
-    monkeypatch.setattr(Session, "_open", refuse)
+    monkeypatch.setattr(failover, "open_member", refuse)
     for target in targets:
         with pytest.raises(WrongVersion, match=r"^It does not fit\.$"):
             await party.open(NewerDiary, "Ada", target)

@@ -9,8 +9,8 @@ import trio
 
 from failover import WrongVersion
 from failover.rooms import saved, saved_rooms
-from failover.rooms.saved_check import check_saved
-from failover.rooms.schema import schema_of
+from failover.rooms.rules.schema import schema_of
+from failover.rooms.session.saved_check import check_saved
 from tests.support.paths import RELEASED_DATA
 from tests.unit.api.programs.make_guest_rooms import DELAY_S, TOKEN, TURNS, Attack, Heal, cards_game
 

@@ -19,10 +19,11 @@ from failover.rooms import (
     move,
     saved,
     saved_rooms,
-    session,
     timer,
 )
-from failover.rooms.machine import CHANGES_VERSION, RoomMachine
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.versions import CHANGES_VERSION
+from failover.rooms.session import members
 from tests.support.paths import RELEASED_DATA
 from tests.unit.api.programs.make_rooms import ROLLS, Dice, Table, describe
 from tests.unit.rooms.support.games import Diary, League, OpenDiary, SecretDiary
@@ -281,14 +282,14 @@ def open_old(party, monkeypatch):
     async def open_old(game, *args):
         attributes = {"version": game.version, "refuse_joiner": None}
         with monkeypatch.context() as patch:
-            patch.setattr(session, "RoomMachine", type("OldMachine", (RoomMachine,), attributes))
+            patch.setattr(members, "RoomMachine", type("OldMachine", (RoomMachine,), attributes))
             return await party.open(game, *args)
 
     return open_old
 
 
 def is_legacy(laptop):
-    return laptop.room._link.latest[0].is_legacy
+    return laptop.room._link.publisher.latest.room.is_legacy
 
 
 @pytest.mark.parametrize("version", [Diary.version, CHANGES_VERSION], ids=["protocol 1", "protocol 2"])

@@ -285,7 +285,7 @@ CARD_PLAYER = """
 import sys, threading, time
 sys.path.insert(0, {folder!r})
 import pygame, window
-from failover.rooms.bots import _MatchHost
+from failover.rooms.host.bots import _MatchHost
 
 sleep, draw, is_automatic = _MatchHost.sleep, window.Window.draw, threading.Event()
 _MatchHost.sleep = lambda self, seconds: sleep(self, 0.05)  # a quick bot

@@ -52,6 +52,15 @@ class Journal(logging.Handler):
         self.write("warning", self.format(record))
 
 
+def running_member(room):
+    """Return the member behind a room, or None. This program also runs under the released libraries."""
+    link = room._link
+    if hasattr(link, "member"):
+        return link.member
+    running = link._running
+    return running and running[0]
+
+
 class Player:
     """Handles the requests of the test. Each `do_` method is one operation."""
 
@@ -69,7 +78,7 @@ class Player:
 
     def do_status(self) -> dict[str, Any]:
         room = self._room
-        member, _ = wait_for(lambda: room._link._running, "the member to reopen")
+        member = wait_for(lambda: running_member(room), "the member to reopen")
         status = member.status()
         return {
             **{name: getattr(room, name) for name in ("code", "ticket", "seat", "phase", "is_host", "is_paused")},

@@ -4,10 +4,11 @@ import json
 import sys
 from random import Random
 
-from failover import Context, Epoch
-from failover.rooms import machine
 from failover.rooms.conversion import encode
 from failover.rooms.schema import schema_of
+
+from failover import Context, Epoch
+from failover.rooms import machine
 from tests.tools.room_transcripts.games import GAMES
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 
@@ -73,7 +74,7 @@ class Commands:
         if rng.random() < 0.3:
             code = rng.choice([room.guest_code] * 4 + ["wrong"])
             return ["join", *caller, code, rng.choice(["Gil", "GIL", "Hal"])]
-        call = rng.choice([self.from_player(room)] * 10 + [["leave"], ["outdated"]])
+        call = rng.choice([self.from_player(room)] * 10 + [["leave"]])
         return ["guest", *caller, 1 + room.revision // 4, f"call {rng.randrange(2)}", call]
 
     def move(self, room):
@@ -93,10 +94,11 @@ def protocol_1(schema, epoch, commands):
 
 
 def protocol_3(schema, epoch, commands):
-    from failover.rooms.game import RoomRandom
     from failover.rooms.guest_referee import GuestReferee
     from failover.rooms.proposer import _moves_in
     from failover.rooms.state import RoomState
+
+    from failover.rooms.game import RoomRandom
 
     referee = GuestReferee(schema, lambda name, error: None)
     room = RoomState(version=1)

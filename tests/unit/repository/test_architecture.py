@@ -281,7 +281,7 @@ def test_every_public_name_is_documented():
         ("demo_game/play/session.py", "from failover.net import peer"),
         ("demo_game/play/session.py", "import failover.node"),
         ("demo_game/play/session.py", "import failover\nfailover.node.Node"),
-        ("demo_game/party/rules.py", "from failover.rooms.state import RoomState"),
+        ("demo_game/party/rules.py", "from failover.rooms.protocol.state import RoomState"),
         ("demo_game/table/table.py", "import pyglet.window"),
     ],
 )

@@ -21,12 +21,8 @@ ORDERS = {
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
-    "failover.rooms": "game failures shapes layouts labels bulk sharing adapting conversion layout_search"
-    " codes encoder delta state saved_types schema saved_calls"
-    " actions context referee guest_referee play legacy migration event_log"
-    " machine guest_presence proposer bots"
-    " host events frame live reply link room saved saved_check"
-    " invitation log_filter guests session tryout opening local __init__",
+    "failover.rooms": "game events reply failures codes values protocol rules player room host legacy machine"
+    " guests saved session tryout opening local __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",

@@ -12,10 +12,11 @@ from hypothesis import strategies as st
 
 from failover import MalformedBytes
 from failover.rooms import Game, move
-from failover.rooms.conversion import Converter, decode_untrusted, encode
-from failover.rooms.delta import diff, patch_untrusted
-from failover.rooms.encoder import CachingEncoder
-from failover.rooms.machine import NOT_APPLIED, RoomMachine, encode_change, encode_room
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.changes import NOT_APPLIED, encode_change, encode_room
+from failover.rooms.protocol.delta import diff, patch_untrusted
+from failover.rooms.values.conversion import Converter, decode_untrusted, encode
+from failover.rooms.values.encoder import CachingEncoder
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary
 

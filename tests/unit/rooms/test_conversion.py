@@ -29,7 +29,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from failover import MalformedBytes
-from failover.rooms.conversion import Converter, Mismatch, decode_untrusted, encode, thaw
+from failover.rooms.values.conversion import Converter, Mismatch, decode_untrusted, encode, thaw
 
 
 class Suit(enum.Enum):

@@ -14,7 +14,7 @@ from failover.rooms import (
     StateChanged,
     move,
 )
-from tests.unit.rooms.support.games import Diary, League, Said
+from tests.unit.rooms.support.games import Diary, League, Position, Said
 
 TWO = ["Ada", "Ben"]
 
@@ -102,3 +102,11 @@ def test_a_player_who_stops_polling_keeps_only_the_latest_events(text, count, ke
         room.send(0, League.announce, text, count)
     events = [each for each in room.poll(1) if isinstance(each, GameEvent | EventsMissed)]
     assert (events[0], len(events), events[-1]) == (EventsMissed(), kept + 1, GameEvent(f"{text} {count - 1}"))
+
+
+def test_only_a_value_that_an_annotation_would_allow_suggests_one():
+    room = LocalRoom(Diary, ["Ada", "Ben"])
+    with pytest.raises(UsageError, match=r"; set Diary\.live_type$"):
+        room.publish(0, [Position(1.0)])
+    with pytest.raises(UsageError, match=r"cannot be stored$"):
+        room.publish(0, type("annotation", (), {})())

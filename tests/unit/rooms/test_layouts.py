@@ -8,9 +8,9 @@ from typing import Any, Literal, NamedTuple, TypedDict
 
 import pytest
 
-from failover.rooms.conversion import Converter, decode_untrusted, encode
-from failover.rooms.layout_search import find_undo, undone
-from failover.rooms.shapes import Ambiguous
+from failover.rooms.values.conversion import Converter, decode_untrusted, encode
+from failover.rooms.values.layout_search import find_undo, undone
+from failover.rooms.values.shapes import Ambiguous
 
 Attack, Curse, Heal, Twin = (
     make_dataclass(name, [("points", int)]) for name in ("Attack", "Curse", "Heal", "Heal")

@@ -11,11 +11,11 @@ from hypothesis import strategies as st
 
 from failover import DeterministicRandom, UsageError
 from failover.rooms import Game, InvalidMove, LocalRoom, move, timer
-from failover.rooms.conversion import encode
 from failover.rooms.game import RoomRandom
 from failover.rooms.machine import RoomMachine
-from failover.rooms.saved_types import SavedTypes
-from failover.rooms.schema import schema_of
+from failover.rooms.rules.saved_types import SavedTypes
+from failover.rooms.rules.schema import schema_of
+from failover.rooms.values.conversion import encode
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 

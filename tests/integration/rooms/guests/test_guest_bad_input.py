@@ -10,10 +10,10 @@ import trio
 import trio.testing
 
 from failover.http.messages import Response
-from failover.rooms.conversion import encode
 from failover.rooms.guests.gateway import LIMITS
 from failover.rooms.guests.pages import Pages
 from failover.rooms.guests.server import ADDRESS_CONNECTIONS_MAX, TIMEOUT_S
+from failover.rooms.values.conversion import encode
 
 SAY = {"number": 1, "type": "move", "move": "say", "match": 1, "arguments": {"word": "hi"}}
 

@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from failover.rooms import saved_rooms
-from failover.rooms.guest_presence import ABSENT_S
-from failover.rooms.guest_referee import RECLAIM_S
+from failover.rooms.host.guest_presence import ABSENT_S
+from failover.rooms.host.guests import RECLAIM_S
 from tests.integration.rooms.support.phones import Parlor
 from tests.support.tiers import long
 
@@ -145,9 +145,9 @@ async def test_a_move_from_a_locked_phone_follows_its_reconnect_and_idle_guests_
     bob.is_locked = False
     assert seen_by(screen)["hooks"] == ["Bob disconnected", "Bob reconnected"]
     await trio.sleep(1)
-    index = screen.room._link._member.state.index
+    index = screen.room._link.member.state.index
     await trio.sleep(30)
-    assert screen.room._link._member.state.index == index
+    assert screen.room._link.member.state.index == index
 
 
 @pytest.mark.parametrize("stop", ["close", "crash"])

@@ -7,8 +7,8 @@ import trio
 
 from failover import NotAdmitted, UsageError
 from failover.rooms import move
-from failover.rooms.guest_presence import ABSENT_S
-from failover.rooms.guest_referee import GUESTS_MAX
+from failover.rooms.host.guest_presence import ABSENT_S
+from failover.rooms.host.guests import GUESTS_MAX
 from tests.integration.rooms.support.phones import Parlor
 from tests.unit.rooms.support.games import Diary
 
@@ -50,7 +50,7 @@ async def test_no_response_contains_another_players_hand_reply_event_or_timer_ar
     assert [each["name"] for each in response["timers"]] == ["reveal"]
     assert 29 < response["timers"][0]["seconds"] <= 30
     assert b"hand of Bob" in bob.received and b"hand of Ann" not in bob.received
-    stored = screen.room._link._member.state
+    stored = screen.room._link.member.state
     assert ann.token.encode() not in stored.encoded
     assert stored.room.guest_code.encode() not in bob.received and screen.room.ticket.encode() not in bob.received
 
@@ -91,7 +91,7 @@ async def test_the_first_guest_and_the_screens_are_owners_and_a_kick_replaces_th
 
 async def test_a_kicked_computer_never_learns_the_code_that_stays(wifi):
     screen, other, _ = await wifi.screens(3)
-    known = other.room._link._member
+    known = other.room._link.member
     screen.seen()
     await screen.room.kick("TV2")
     await trio.sleep(3)
@@ -124,7 +124,7 @@ async def test_guests_can_watch_and_those_who_never_return_do_not_accumulate(wif
         passerby = await wifi.guest(screen, f"Passerby {number}", stays_awake=False)
         await trio.sleep(ABSENT_S / 10)
     assert (passerby.state["seat"], passerby.state["view"]) == (None, {"words": [], "hooks": []})
-    assert len(screen.room._link._member.state.room.guests) == GUESTS_MAX
+    assert len(screen.room._link.member.state.room.guests) == GUESTS_MAX
     assert names((await ann.look())["players"]) == ["Ann"]
 
 

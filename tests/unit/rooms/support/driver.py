@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from failover import Context, Epoch
-from failover.rooms.conversion import encode
 from failover.rooms.game import RoomRandom
-from failover.rooms.machine import PROTOCOL_VERSION, RoomMachine, encode_change, encode_room
-from failover.rooms.migration import migrated
-from failover.rooms.referee import Referee, parse_reply
-from failover.rooms.schema import schema_of
+from failover.rooms.host.referee import Referee
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.answers import parse_answer_untrusted
+from failover.rooms.protocol.changes import encode_change, encode_room
+from failover.rooms.protocol.commands import parse_command_untrusted
+from failover.rooms.protocol.versions import PROTOCOL_VERSION
+from failover.rooms.rules.migration import migrated
+from failover.rooms.rules.schema import schema_of
+from failover.rooms.values.conversion import encode
 
 EPOCH = Epoch(bytes(16), 1)
 
@@ -37,9 +41,10 @@ class Driver:
         if self.is_legacy:
             return [data]
         random = RoomRandom(EPOCH, self.index + 1, self.time)
-        room, reply = Referee(self.schema).run(migrated(self.schema, self.room), data, sender, self.time, random)
+        before = migrated(self.schema, self.room)
+        room, answer = Referee(self.schema).run(before, parse_command_untrusted(data), sender, self.time, random)
         base = None if self.room.is_legacy else self.room.revision
-        return encode_change(base, self.machine.view().encoded, encode_room(room), reply)
+        return encode_change(base, self.machine.view().encoded, encode_room(room), answer.encode())
 
     def commit(self, entry, sender=None):
         self.index += 1
@@ -48,7 +53,8 @@ class Driver:
 
     def apply(self, command, sender=b"Ada"):
         """Run and apply a command, and return its error message, if any."""
-        return parse_reply([self.commit(entry, sender) for entry in self.change(command, sender)][-1])[1]
+        replies = [self.commit(entry, sender) for entry in self.change(command, sender)]
+        return parse_answer_untrusted(replies[-1]).outcome.error
 
     def members(self, *names, away=()):
         self.apply(["members", [(name.encode(), name, name not in away) for name in names]], None)

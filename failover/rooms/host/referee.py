@@ -1,0 +1,228 @@
+"""Decides who may send a command, and what it does to a room. It does no I/O, and only the host runs it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import assert_never
+
+from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
+from failover.rooms.host import guests, seating
+from failover.rooms.host.draft import Draft
+from failover.rooms.protocol import commands
+from failover.rooms.protocol.answers import OUTDATED, Answer, Outcome
+from failover.rooms.protocol.commands import MALFORMED, Command, HostCommand, OwnerCommand, PlayerCommand
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.calls import GameCaller, OnBug, log_bug
+from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
+from failover.rooms.values.conversion import Plain, encode
+
+BANNED_MAX = 256
+
+
+class Referee:
+    """Runs commands, one at a time. It keeps no state between them.
+
+    Args:
+        checks_places: Whether a newcomer can be refused for lack of a place. `LocalRoom` admits everyone.
+    """
+
+    def __init__(self, schema: Schema, on_bug: OnBug = log_bug, *, checks_places: bool = True) -> None:
+        self._schema = schema
+        self._on_bug = on_bug
+        self._checks_places = checks_places
+
+    def run(
+        self,
+        room: RoomState,
+        command: Command,
+        sender: bytes | None,
+        time: float,
+        random: RoomRandom,
+        has_time: Callable[[], bool] = lambda: True,
+    ) -> tuple[RoomState, Answer]:
+        """Fire the timers that are due, run the command, and return the new room and the answer.
+
+        A rejected command changes nothing, but the timers' effects remain.
+
+        Args:
+            sender: The member that sent the command, or None for the host's own commands.
+            has_time: A batch ends early once this returns False.
+        """
+        start = room
+        if room.events:  # they belong to the previous change
+            start = replace(room, events=())
+        draft = Draft(self._schema, GameCaller(self._schema, random, self._on_bug), start, time)
+        draft.fire_timers()
+        outcome = draft.attempt(lambda: self._dispatch(draft, has_time, command, sender))
+        if draft.room is start:
+            room = replace(room, time=time)
+        else:
+            room = replace(draft.room, time=time, revision=room.revision + 1)
+        return room, Answer(room.revision, outcome)
+
+    def _dispatch(
+        self, draft: Draft, has_time: Callable[[], bool], command: Command, sender: bytes | None
+    ) -> object:
+        """Run a command, and return the value of its answer."""
+        if isinstance(command, PlayerCommand):
+            return _run_player_command(draft, command, draft.player(sender))
+        if isinstance(command, HostCommand):
+            if sender is not None:
+                raise InvalidMove(MALFORMED)
+            return self._run_host_command(draft, command)
+        match command:
+            case commands.Batch():
+                return self._run_batch(draft, has_time, command, sender)
+            case commands.GuestCall():
+                return guests.run_once(draft, command, partial(self._dispatch, draft, has_time))
+            case commands.GuestJoin():
+                guests.join(draft, command)
+            case commands.Tick():
+                pass
+            case commands.Malformed():
+                raise InvalidMove(command.reason)
+            case _:
+                assert_never(command)
+        return None
+
+    def _run_batch(
+        self, draft: Draft, has_time: Callable[[], bool], batch: commands.Batch, sender: bytes | None
+    ) -> list[Outcome]:
+        """Run at least one move, and then as many as fit. Each is accepted or rejected on its own."""
+        outcomes: list[Outcome] = []
+        answer_size = 0
+        for move in batch.moves:
+            before = draft.room
+            draft.fire_timers()  # the previous move may have started one that is due at once
+            outcome = draft.attempt(partial(self._dispatch, draft, has_time, move, sender))
+            answer_size += len(encode(outcome))
+            if outcomes and answer_size > PAYLOAD_MAX:
+                draft.room = before
+                break
+            outcomes.append(outcome)
+            if not has_time() or draft.has_many_events():
+                break
+        return outcomes
+
+    def _run_host_command(self, draft: Draft, command: HostCommand) -> object:
+        match command:
+            case commands.Members():
+                seating.update_members(draft, command.people)
+            case commands.Enter():
+                self._enter(draft, command)
+            case commands.Absent():
+                draft.room = replace(draft.room, absent_members=command.count)
+            case commands.BotMove():
+                if not 0 <= command.seat < len(draft.room.players):
+                    raise InvalidMove("There is no such seat.")
+                return _run_move(draft, command.move, draft.room.players[command.seat])
+            case _:
+                assert_never(command)
+        return None
+
+    def _enter(self, draft: Draft, command: commands.Enter) -> None:
+        if draft.room.find(command.member_id) is not None:
+            return  # the member has only restarted
+        if command.plays and self._checks_places:
+            seating.check_place(draft)
+        seating.admit(draft, Player(NO_SEAT, command.name, command.member_id), plays=command.plays)
+
+
+def _run_player_command(draft: Draft, command: PlayerCommand, player: Player) -> object:
+    match command:
+        case commands.Move():
+            return _run_move(draft, command, player)
+        case commands.Ready():
+            next_match = draft.room.match + 1
+            _require_no_match(draft)
+            draft.room = draft.room.updated(replace(player, is_ready=command.is_ready))
+            seating.start_if_ready(draft)
+            if command.is_ready:
+                return next_match
+        case commands.Watch():
+            seating.set_watching(draft, player, command.is_watching)
+            seating.try_to_start(draft)
+        case commands.AnnounceGateway():
+            guests.announce_gateway(draft, command, player)
+        case commands.Leave():
+            if not player.is_guest:
+                raise InvalidMove(MALFORMED)
+            guests.remove(draft, player)
+        case commands.Outdated():
+            raise InvalidMove(OUTDATED)
+        case commands.WatcherTick():  # the proposer passes this on only if some members do not know watching
+            raise InvalidMove(MALFORMED)
+        case _:
+            return _run_owner_command(draft, command, player)
+    return None
+
+
+def _run_owner_command(draft: Draft, command: OwnerCommand, player: Player) -> object:
+    if not player.is_owner:
+        raise InvalidMove("Only the room's owner can do that.")
+    match command:
+        case commands.Start():
+            _require_no_match(draft)
+            seating.start(draft)
+            return draft.room.match
+        case commands.ListRoom():
+            draft.room = replace(draft.room, is_listed=True)
+            seating.start_if_ready(draft)
+        case commands.AddBot():
+            _require_no_match(draft)
+            seating.add_bot(draft, command.name)
+            seating.start_if_ready(draft)
+        case commands.RemoveBot():
+            seating.remove_bot(draft, command.bot_id)
+            seating.start_if_ready(draft)
+        case commands.Ban():
+            _ban(draft, draft.room.find(command.player_id), player)
+        case _:
+            assert_never(command)
+    return None
+
+
+def _run_move(draft: Draft, move: commands.Move, player: Player) -> Plain | None:
+    room = draft.room
+    methods = draft.schema.methods["move"]
+    method = methods.get(move.name)
+    if method is None:
+        raise InvalidMove(f"Unknown move {move.name!r:.60}; the moves are: {', '.join(methods)}.")
+    if method.is_lobby_move:
+        return _run_lobby_move(draft, method, move.arguments, player)
+    if move.match > room.match or not room.match:
+        raise InvalidMove("The match has not started.")
+    if move.match < room.match or room.phase != "playing":
+        raise InvalidMove("The match is over.")
+    if player.is_spectator:
+        raise InvalidMove("Spectators cannot make moves.")
+    return draft.call_move(method, player, move.arguments)
+
+
+def _run_lobby_move(draft: Draft, method: Method, arguments: bytes, player: Player) -> Plain | None:
+    if draft.room.phase == "playing" and not method.during_match:
+        raise InvalidMove("That is possible only before and between matches.")
+    value = draft.call_move(method, draft.room.as_current(player, draft.game), arguments)
+    seating.try_to_start(draft)  # `setup` may have refused the earlier choices
+    return value
+
+
+def _ban(draft: Draft, person: Player | None, owner: Player) -> None:
+    draft.room = replace(draft.room, guest_code="")  # the person has seen this code
+    if person is not None:
+        if person.is_guest:
+            guests.remove(draft, person)
+            return
+        if owner.is_guest:
+            raise InvalidMove("Only a player at a computer can remove another computer.")
+        if draft.room.is_listed:  # the person could read the next code from the list
+            banned = (*draft.room.banned, person.name)
+            draft.room = replace(draft.room, banned=banned[-BANNED_MAX:])
+    seating.start_if_ready(draft)
+
+
+def _require_no_match(draft: Draft) -> None:
+    if draft.room.phase == "playing":
+        raise InvalidMove("The match has already started.")

@@ -1,0 +1,165 @@
+"""The steps that move people in and out of seats, and that start a match.
+
+`RoomState` knows who may sit where. These functions add the order of the steps, and the calls to the game's hooks.
+Everyone enters as a spectator, and `fill_seats` is the only way to a seat before the next match starts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from failover.rooms.game import BOT_PREFIX, NO_SEAT, InvalidMove, Player, has_guests
+from failover.rooms.host.draft import Draft
+from failover.rooms.protocol.commands import Presence
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.calls import reason_of
+from failover.rooms.values.conversion import Plain
+
+# --- arrivals and departures ---
+
+
+def check_place(draft: Draft) -> None:
+    """Raise InvalidMove if a game with guests has no place for another player.
+
+    The cluster makes this check for other games. With guests, it admits any computer, because it may be a screen.
+    """
+    if has_guests(draft.game) and (refusal := draft.room.refuse_player(draft.game)):
+        raise InvalidMove(refusal)
+
+
+def admit(draft: Draft, newcomer: Player, *, plays: bool) -> None:
+    """Add a person to the room, with a seat if they want one and one is free."""
+    _enqueue(draft, newcomer)
+    if not plays:
+        draft.room = draft.room.with_watcher(newcomer, draft.game)
+    fill_seats(draft)
+
+
+def remove(draft: Draft, player: Player) -> None:
+    """Remove a person or a bot for good."""
+    draft.room = draft.room.without(player)
+    draft.notify_game("on_leave", player.seat)
+
+
+def update_members(draft: Draft, people: Sequence[Presence]) -> None:
+    """Make the room's people match the host's list."""
+    listed = {each.id for each in people}
+    for person in draft.room.people:
+        if person.id not in listed:
+            remove(draft, draft.player(person.id))  # an earlier removal may have changed the seat
+    for presence in people:
+        known = draft.room.find(presence.id)
+        if known is None and presence.is_connected:
+            _enqueue(draft, Player(NO_SEAT, presence.name, presence.id))
+        elif known is not None and known.is_connected != presence.is_connected:
+            set_connected(draft, known, presence.is_connected)
+    fill_seats(draft)
+    try_to_start(draft)
+
+
+def set_connected(draft: Draft, player: Player, is_connected: bool) -> None:
+    """Record that a person has disconnected or reconnected."""
+    player = replace(player, is_connected=is_connected)
+    if player.is_spectator and is_connected:
+        _enqueue(draft, player)  # the free seats may have been promised to others meanwhile
+        return
+    draft.room = draft.room.updated(player)
+    draft.notify_game("on_reconnect" if is_connected else "on_disconnect", player.seat)
+
+
+def add_bot(draft: Draft, name: str) -> None:
+    """Give a free seat to a new bot."""
+    if not draft.room.free_seats(draft.game):
+        raise InvalidMove("There is no free seat.")
+    bot_id = BOT_PREFIX + b"r%d" % draft.room.revision
+    _enqueue(draft, Player(NO_SEAT, name[:64], bot_id, is_bot=True))
+    fill_seats(draft)
+
+
+def remove_bot(draft: Draft, bot_id: bytes) -> None:
+    """Remove a bot, if it is still in the room."""
+    bot = draft.room.find(bot_id)
+    if bot is not None and bot.is_bot:
+        remove(draft, bot)
+        fill_seats(draft)
+
+
+def _enqueue(draft: Draft, player: Player) -> None:
+    """Put a person or a bot at the end of the spectators."""
+    others = [each for each in draft.room.spectators if each.id != player.id]
+    draft.room = draft.room.seated(draft.room.players, [*others, player])
+
+
+# --- seats ---
+
+
+def set_watching(draft: Draft, player: Player, is_watching: bool) -> None:
+    """Record whether a person wants a seat."""
+    room = draft.room
+    if is_watching and player.id not in room.watchers:
+        draft.room = room.with_watcher(player, draft.game)
+    elif not is_watching and room.as_current(player, draft.game).is_spectator:
+        draft.room = room.without_watcher(player, draft.game)
+    fill_seats(draft)
+
+
+def fill_seats(draft: Draft) -> None:
+    """Give the free seats to the spectators who have waited longest."""
+    for spectator in draft.room.spectators:
+        if not draft.room.is_available(spectator) or spectator.id in draft.room.refusals:
+            continue
+        seated = draft.room.with_seat_for(spectator, draft.game)
+        if seated is not None:
+            _take_seat(draft, spectator.id, seated)
+
+
+def _take_seat(draft: Draft, player_id: bytes, seated: RoomState) -> None:
+    """Continue with the room `seated`, unless `on_join` fails."""
+    before = draft.room
+    draft.room = seated
+    if seated.phase != "playing":
+        return
+    try:
+        draft.call("on_join", draft.player(player_id))
+    except InvalidMove as rejection:
+        draft.room = replace(before, refusals=before.refusals | {player_id: reason_of(rejection)})
+
+
+# --- matches ---
+
+
+def try_to_start(draft: Draft) -> None:
+    """Start a match if everyone is ready. If `setup` refuses, keep the changes so far, and record why."""
+    refusal = draft.attempt(lambda: start_if_ready(draft)).error or ""
+    if draft.schema.lobby is not None and refusal != draft.room.start_refusal:
+        draft.room = replace(draft.room, start_refusal=refusal)
+
+
+def start_if_ready(draft: Draft) -> None:
+    """Start a match if everyone is ready. Raises InvalidMove if `setup` refuses."""
+    lineup = draft.room.lineup(draft.game)
+    if draft.room.phase == "playing" or len(lineup) < draft.game.min_players:
+        return
+    people = [each for each in lineup if not each.is_bot]
+    if people and all(each.is_ready for each in people):
+        start(draft)
+
+
+def start(draft: Draft) -> None:
+    """Seat the lineup, and call `setup`."""
+    room = draft.room
+    lineup = room.lineup(draft.game)
+    if len(lineup) < draft.game.min_players:
+        raise InvalidMove(f"The match needs {draft.game.min_players} players, and has {len(lineup)}.")
+    players = [replace(each, is_ready=False) for each in lineup]
+    spectators = [replace(each, is_ready=False) for each in room.people if each not in lineup]
+    draft.room = replace(
+        room.seated(players, spectators),
+        phase="playing",
+        match=room.match + 1,
+        result=Plain(None),
+        refusals={},
+        start_refusal="",
+    )
+    draft.call("setup")

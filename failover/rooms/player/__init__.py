@@ -1,0 +1,17 @@
+"""What runs for the player on every computer, including the host.
+
+`Link` holds the parts together, and `Room` is their public face.
+
+    transitions.py    the events between two states
+    frame.py          what a player reads from a room
+    notifier.py       queues events, and wakes waiting tasks and threads
+    requests.py       sends one command to the host
+    outbox.py         sends the player's calls in order
+    publisher.py      publishes the committed state to other threads
+    live.py           exchanges the players' live values
+    connectivity.py   pauses, splits and host migrations
+    invitation.py     the room's code, ticket and listing
+    guest_url.py      the address for phones
+    link.py           connects these parts to the current member
+    kicking.py        removes another computer
+"""

@@ -1,0 +1,114 @@
+"""What one player reads from a room: the current frame, and the events that led to it."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+from failover import MalformedBytes
+from failover.logs import player_logger
+from failover.rooms.events import EventsMissed, GameEvent, PhaseChanged, RoomEvent, StateChanged
+from failover.rooms.game import Player
+from failover.rooms.player.transitions import events_between
+from failover.rooms.protocol.event_log import Inbox
+from failover.rooms.protocol.state import Emitted, RoomState
+from failover.rooms.rules.schema import Schema
+from failover.rooms.values.conversion import Mismatch
+
+log = player_logger()
+
+EVENTS_MAX = 1024
+"""How many of the library's own unread events are kept. Older events are dropped."""
+
+
+@dataclass(frozen=True)
+class Frame:
+    """A room's state as one player sees it."""
+
+    schema: Schema
+    room: RoomState
+    me: Player | None
+
+    @cached_property
+    def view(self) -> Any:
+        """The result of `Game.view` or `Game.spectator_view`, or None before the first match."""
+        if not self.room.match:
+            return None
+        game = self.schema.game
+        state = self.schema.load(self.room)
+        if self.me is None or self.me.is_spectator:
+            return game.spectator_view(state)
+        return game.view(state, self.me)
+
+    @cached_property
+    def lobby(self) -> Any:
+        """A copy of the lobby, or None if the game has none."""
+        return self.schema.load_lobby(self.room) if self.schema.lobby else None
+
+    @property
+    def spectators(self) -> tuple[str, ...]:
+        """The names of the connected spectators."""
+        return tuple(each.name for each in self.room.spectators if each.is_connected)
+
+    def decode_live(self, values: Mapping[bytes, bytes]) -> dict[int, Any]:
+        """Return the connected players' live values by seat, given their encodings by id."""
+        live = {}
+        for player in self.room.players:
+            if player.is_connected and (data := values.get(player.id)):
+                with suppress(Mismatch, MalformedBytes):  # the sender's program has another `live_type`
+                    live[player.seat] = self.schema.live.decode_untrusted(data)
+        return live
+
+
+class Reader:
+    """Advances one player's frame, and orders the events that lead to it. It is not thread-safe."""
+
+    def __init__(self, schema: Schema, inbox: Inbox) -> None:
+        self._schema = schema
+        self._inbox = inbox
+        self.frame = Frame(schema, RoomState(), None)
+        self.run = 0
+        self._events: deque[tuple[int, RoomEvent]] = deque(maxlen=EVENTS_MAX)
+        """Each event with the `RoomState.stage` that it begins, or 0 if it begins none."""
+        self._has_changed = self._has_warned = False
+
+    def advance(self, room: RoomState, me: bytes, run: int = 0) -> None:
+        """Show a later state. Revisions are comparable only between states with the same `run`."""
+        shown = self.frame.room
+        if (room.revision, run) == (shown.revision, self.run):
+            return
+        stage = shown.stage
+        for event in events_between(shown, room, me):
+            if isinstance(event, PhaseChanged):
+                stage = 2 * room.match if event.phase == "playing" else stage | 1
+            self._events.append((stage if isinstance(event, PhaseChanged) else 0, event))
+        self.frame = Frame(self._schema, room, room.find(me))
+        self.run = run
+        self._has_changed = True
+
+    def take(self) -> tuple[list[RoomEvent], list[StateChanged]]:
+        """Return the events since the last call, and separately a `StateChanged` if the frame has advanced."""
+        emitted = deque(self._inbox.take(self.frame.room))
+        events: list[RoomEvent] = []
+        for stage, event in self._events:
+            while emitted and emitted[0].stage < stage:
+                events.append(self._decode(emitted.popleft()))
+            events.append(event)
+        events.extend(map(self._decode, emitted))
+        self._events.clear()
+        has_changed = self._has_changed
+        self._has_changed = False
+        return events, [StateChanged()] if has_changed else []
+
+    def _decode(self, event: Emitted) -> GameEvent | EventsMissed:
+        try:
+            return GameEvent(self._schema.event.decode_untrusted(event.value)) if event.value else EventsMissed()
+        except (Mismatch, MalformedBytes) as error:
+            if not self._has_warned:
+                self._has_warned = True
+                log.warning("skipped an event, because the host's rules have another event_type: %s", error)
+            return EventsMissed()

@@ -1,0 +1,46 @@
+"""The address that a computer shows to guests."""
+
+from __future__ import annotations
+
+from failover.rooms.player.notifier import Notifier
+
+
+class GuestUrl:
+    """Combines the gateway's address with the room's guest code. Any thread may read it."""
+
+    def __init__(self, notifier: Notifier) -> None:
+        self._notifier = notifier
+        self._address = ""
+        self._code = ""
+        self.has_failed = False
+        """Whether the gateway is unable to open a port."""
+        self.is_shown = False
+        """Whether the program has asked for the URL, so that the library need not print it."""
+
+    @property
+    def text(self) -> str:
+        """See `Room.url`."""
+        address = self._address
+        if not address or not self._code or self._notifier.is_closed:
+            return ""
+        return f"http://{address}/{self._code}"
+
+    def show(self) -> str:
+        """Return `text`, and record that the program shows it."""
+        self.is_shown = True
+        return self.text
+
+    def on_listening(self, address: str) -> None:
+        """Record the gateway's "IP:PORT"."""
+        self._address = address
+        self.has_failed = False
+
+    def on_listen_failed(self) -> None:
+        """Record that the gateway has no port."""
+        self._address = ""
+        self.has_failed = True
+
+    def on_code(self, code: str) -> None:
+        """Record the room's code. After a kick, the old one is shown for the moment that the room has none."""
+        if code:
+            self._code = code

@@ -1,0 +1,59 @@
+"""Finds the target of `Room.kick`, and removes a computer from the room."""
+
+from __future__ import annotations
+
+import trio
+
+from failover import Member, MemberId, MemberPresence
+from failover.rooms.game import InvalidMove, Player
+from failover.rooms.player.link import Link
+from failover.rooms.player.requests import send_command
+from failover.rooms.protocol.commands import Ban
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.view import RoomView
+
+CODE_WAIT_S = 2.0
+
+
+def find_player(room: RoomState, target: int | str | Player, me: bytes) -> Player | None:
+    """Return the other player, bot or spectator that the argument of `Room.kick` names."""
+    if isinstance(target, Player):
+        candidates = [target]
+    elif isinstance(target, str):
+        candidates = [each for each in (*room.players, *room.spectators) if each.name == target]
+    else:
+        numbered = [*room.players, *(each for each in room.spectators if each.is_connected)]
+        candidates = [each for number, each in enumerate(numbered) if number == target]
+    for player in reversed(candidates):  # of several people with one name, take the latest arrival
+        if player.id != me and room.find(player.id) is not None:
+            return player
+    return None
+
+
+def find_witness(member: Member[RoomView] | None, target: int | str | Player) -> MemberPresence | None:
+    """Return the cluster's witness, if the argument of `Room.kick` names it."""
+    if member is not None:
+        for each in member.members:
+            if each.is_witness and target in ("witness", each.name):
+                return each
+    return None
+
+
+async def remove_member(link: Link, target: bytes, member: Member[RoomView]) -> None:
+    """Kick a person at a computer or the witness, and wait for the room's new state and code."""
+    revoked = link.invitation.code_or_ticket
+    if not member.state.room.is_legacy:
+        outcome = await send_command(member, Ban(target))
+        if outcome.error:
+            raise InvalidMove(outcome.error)
+    await member.remove(MemberId(target))
+    if member.state.room.public_id:  # the person may have received the guest code that the ban created
+        await send_command(member, Ban(target))
+
+    def is_gone() -> bool:
+        latest = link.publisher.latest
+        return latest is not None and latest.room.find(target) is None
+
+    await link.notifier.wait_until(is_gone)
+    with trio.move_on_after(CODE_WAIT_S):
+        await link.notifier.wait_until(lambda: link.invitation.code_or_ticket != revoked)

@@ -1,0 +1,204 @@
+"""Connects a `Room`, which the player's threads use, to whichever member is running in the trio loop.
+
+A link consists of parts that each own their fields. Other code reads a part's public attributes, which hold
+immutable values, and changes them only through its methods. The link itself owns the current member.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Awaitable, Callable
+from typing import NoReturn
+
+import trio
+
+import failover
+from failover import Closed, FailoverError, Member, MemberId, NotAdmitted, OutcomeUnknown, WrongVersion
+from failover.rooms.events import MoveRejected, MovesDiscarded
+from failover.rooms.game import InvalidMove
+from failover.rooms.player.connectivity import Connectivity
+from failover.rooms.player.guest_url import GuestUrl
+from failover.rooms.player.invitation import RoomInvitation
+from failover.rooms.player.live import LiveValues
+from failover.rooms.player.notifier import Notifier
+from failover.rooms.player.outbox import MUST_UPDATE, Outbox
+from failover.rooms.player.publisher import Publisher
+from failover.rooms.player.requests import send_command
+from failover.rooms.protocol.commands import Tick, WatcherTick
+from failover.rooms.protocol.event_log import Inbox
+from failover.rooms.protocol.play import count_discarded
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.reply import Reply
+from failover.rooms.rules.schema import Schema
+
+ENTRY_RETRY_S = 0.05
+REJOIN_PAUSE_S = 1.0
+"""A rejoin that takes longer than this is shown as a pause."""
+
+MemberTask = Callable[[Member[RoomView]], Awaitable[object]]
+
+
+class LinkState(enum.Enum):
+    """Each member takes the link through these states in order, and back to the first when it stops."""
+
+    DETACHED = enum.auto()
+    """No member is running, because the room is opening, rejoining or closed."""
+    ENTERING = enum.auto()
+    """The member is waiting for the answer to its first command. Calls wait, and nothing is published, because the
+    member may still be replaying old log entries."""
+    ENTERED = enum.auto()
+    """The player is in the room. Calls are sent, and each new state is published."""
+
+
+class Link:
+    """The member's side of a `Room`. It outlives a member that has to be reopened."""
+
+    def __init__(self, schema: Schema, clock: Callable[[], float], name: str = "", plays: bool = True) -> None:
+        self.notifier = Notifier()
+        self.outbox = Outbox(self.notifier)
+        self.inbox = Inbox()
+        self.publisher = Publisher(schema, self.notifier, clock)
+        self.live = LiveValues(self.notifier.run_soon)
+        self.connectivity = Connectivity(self.notifier)
+        self.invitation = RoomInvitation(schema.game, self.notifier)
+        self.guest_url = GuestUrl(self.notifier)
+
+        self.name = name
+        self._plays = plays
+        self.state = LinkState.DETACHED
+        self.misfit: WrongVersion | NotAdmitted | None = None
+        """Why this program's rules or this player do not fit the room, if they do not. This is final."""
+        self.id = MemberId(b"")
+        self._run = 0
+        """How many members have been attached; see `Published.run`."""
+        self._member: Member[RoomView]
+        self._stored_index = 0
+        """Where the member's log ended when it was opened."""
+        self._nursery: trio.Nursery
+        """Holds the tasks that end with the member. It is open unless the state is DETACHED."""
+
+    # --- any thread ---
+
+    @property
+    def member(self) -> Member[RoomView] | None:
+        """The member that is running, if any."""
+        if self.state is LinkState.DETACHED:
+            return None
+        return self._member
+
+    def spawn(self, name: str, task: MemberTask, reply: Reply[None]) -> None:
+        """Run `await task(member)` without waiting for the outbox, which cannot advance during a pause."""
+
+        def start() -> None:
+            if self.notifier.is_closed:
+                reply.set_exception(Closed(f"the room is closed, so {name} had no effect"))
+            elif self.state is LinkState.DETACHED:
+                self.notifier.reject(name, reply, InvalidMove("The room is reconnecting."))
+            else:
+                self._nursery.start_soon(self._run_task, name, task, reply)
+
+        if self.notifier.is_closed:  # the trio loop may have ended
+            start()
+        else:
+            self.notifier.run_soon(start)
+
+    # --- the member's trio loop ---
+
+    def attach(self, member: Member[RoomView]) -> None:
+        """Switch to a newly opened member, before `run` and before any of its events is passed to `on_event`."""
+        self._member = member
+        self.id = member.id
+        self._run += 1
+        self._stored_index = member.status().durable_index
+        self.connectivity.on_opened(member)
+
+    async def run(self) -> None:
+        """Enter the room and play. Returns if the member has stopped, or if there is a `misfit`."""
+        async with trio.open_nursery() as self._nursery:
+            self.state = LinkState.ENTERING
+            try:
+                if self.misfit is None and await self._enter():
+                    await self._play()
+            except (Closed, OutcomeUnknown):
+                pass  # the member has stopped, and its `Stopped` event reports why
+            finally:
+                self.state = LinkState.DETACHED
+                self._nursery.cancel_scope.cancel()
+
+    def on_event(self, event: failover.Event) -> None:
+        """Handle one of the member's events."""
+        self.connectivity.on_event(self._member, event)
+        if isinstance(event, failover.Rejoined) and event.kept_in:
+            if event.had_play:
+                self.outbox.on_play_discarded(self._run - 1)
+            count = count_discarded(event.kept_in, event.kept_entries)
+            self.notifier.notify(MovesDiscarded(count, event.kept_in))
+
+    def on_misfit(self, error: WrongVersion | NotAdmitted) -> None:
+        """End `run`, because this program's rules or this player do not fit the room."""
+        if self.misfit is None:
+            self.misfit = error
+        if self.state is not LinkState.DETACHED:
+            self._nursery.cancel_scope.cancel()
+
+    async def pause_unless_reopened(self) -> None:
+        """Emit `Paused` if the member has not joined the other copy of the game within `REJOIN_PAUSE_S`."""
+        run = self._run
+        with trio.move_on_after(REJOIN_PAUSE_S) as waiting:
+            await self.notifier.wait_until(lambda: self._run > run)
+        if waiting.cancelled_caught and self._run == run:
+            self.connectivity.on_slow_rejoin()
+
+    def close(self, reason: str) -> None:
+        """Fail the pending calls, and emit `RoomClosed`. Only the first reason counts."""
+        self.notifier.close(reason)
+        self.outbox.fail_all()
+        self.notifier.notify()
+
+    async def _enter(self) -> bool:
+        """Ask to enter the room, and return whether this player is in it. See `Proposer.answer`."""
+        member = self._member
+        while True:
+            outcome = await send_command(member, Tick() if self._plays else WatcherTick())
+            if member.state.room.find(self.id) is not None:
+                if outcome.error:  # an older protocol has given the player a seat anyway
+                    self.notifier.queue(MoveRejected("watch", MUST_UPDATE))
+                return True
+            if outcome.error and member.state.is_current:
+                self.on_misfit(NotAdmitted(outcome.error))
+                return False
+            await trio.sleep(ENTRY_RETRY_S)
+
+    async def _play(self) -> NoReturn:
+        view = self._member.state
+        arrival_match = view.room.match if self.publisher.latest is None else 0
+        self.inbox.follow(view.events, view.room, self.id, self._stored_index)
+        self._publish()
+        if self.misfit is None:
+            self.state = LinkState.ENTERED
+        self._nursery.start_soon(self._publish_changes)
+        self._nursery.start_soon(self.live.run, self._member)
+        await self.outbox.run(self._member, arrival_match, self._publish)
+
+    async def _publish_changes(self) -> NoReturn:
+        while True:
+            self._publish()
+            await self._member.state.changed.wait()
+
+    def _publish(self) -> None:
+        room = self._member.state.room
+        self.guest_url.on_code(room.guest_code)
+        try:
+            self.publisher.publish(room, self._run)
+        except WrongVersion as error:
+            self.on_misfit(error)
+
+    async def _run_task(self, name: str, task: MemberTask, reply: Reply[None]) -> None:
+        try:
+            await task(self._member)
+            reply.set_result(None)
+        except FailoverError as error:
+            self.notifier.reject(name, reply, error)
+        finally:
+            if not reply.done():
+                reply.set_exception(OutcomeUnknown(f"the room was closed during {name}"))

@@ -1,0 +1,70 @@
+"""Exchanges the players' live values, which bypass the log and the host.
+
+Each player sends their latest value straight to the others, as an unreliable message: a `Member.new_key`, which
+increases even across restarts, and then the encoded value. The value with the highest key wins.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from contextlib import suppress
+
+import trio
+
+from failover import Closed, Member
+from failover.rooms.protocol.view import RoomView, Signal
+
+KEY_SIZE = 16
+INTERVAL_S = 0.01
+"""The shortest time between two messages, so that an uncapped frame rate cannot flood the network."""
+REPEAT_S = 0.2
+"""An unchanged value is sent again this often, to replace a lost message and to reach newcomers."""
+
+
+class LiveValues:
+    """The encoded live values that one player knows. `run` executes in the member's trio loop."""
+
+    def __init__(self, run_soon: Callable[[Callable[[], None]], None]) -> None:
+        self._run_soon = run_soon
+        self._own = b""
+        self._is_unsent = False
+        self._published = Signal()
+        self._received: dict[bytes, bytes] = {}
+        """The latest message from each of the other people."""
+
+    def publish(self, value: bytes) -> None:
+        """Replace this player's value. Any thread may call this."""
+        if value != self._own:
+            self._own = value
+            if not self._is_unsent:
+                self._is_unsent = True
+                self._run_soon(self._published.notify)
+
+    def latest(self, me: bytes) -> dict[bytes, bytes]:
+        """Return each person's latest value, by id. Any thread may call this."""
+        values = {sender: message[KEY_SIZE:] for sender, message in self._received.copy().items()}
+        return values | {me: self._own}
+
+    async def run(self, member: Member[RoomView]) -> None:
+        """Send and receive values until the member stops."""
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._receive, member)
+            with suppress(Closed):
+                await self._send(member)
+
+    async def _send(self, member: Member[RoomView]) -> None:
+        while True:
+            with trio.move_on_after(REPEAT_S if self._own else math.inf):
+                while not self._is_unsent:
+                    await self._published.wait()
+            self._is_unsent = False
+            member.send_unreliable(member.new_key() + self._own, "all")
+            await trio.sleep(INTERVAL_S)
+
+    async def _receive(self, member: Member[RoomView]) -> None:
+        async for sender, _, _, message in member.unreliable():
+            if sender not in self._received:
+                self._received = {key: each for key, each in self._received.items() if member.state.room.find(key)}
+            if message[:KEY_SIZE] > self._received.get(sender, b"")[:KEY_SIZE]:
+                self._received[sender] = message

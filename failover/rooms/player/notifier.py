@@ -1,0 +1,78 @@
+"""Queues the library's events for a player, and wakes the tasks and threads that are waiting for a change."""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable
+from typing import Any
+
+from failover.rooms.events import MoveRejected, RoomClosed, RoomEvent
+from failover.rooms.player.frame import EVENTS_MAX
+from failover.rooms.protocol.view import Signal
+from failover.rooms.reply import Reply, trio_caller
+
+
+class Notifier:
+    """All parts of a `Link` share one notifier, so a task can wait for a condition on several of them."""
+
+    def __init__(self) -> None:
+        self.run_soon = trio_caller()
+        """Lets any thread run a callback in the member's trio loop."""
+        self.changed = Signal()
+        """Wakes the trio tasks, without waking the player's thread."""
+        self.is_closed = False
+        """Whether `RoomClosed` has been queued."""
+        self._events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
+        self._waiter: Reply[None] | None = None
+        self._waiter_lock = threading.Lock()
+
+    # --- any thread ---
+
+    def take_events(self) -> list[RoomEvent]:
+        """Remove and return the queued events. Only one thread at a time may call this."""
+        return [self._events.popleft() for _ in range(len(self._events))]
+
+    def next_change(self) -> Reply[None]:
+        """Return a future that completes at the next event or change of state."""
+        with self._waiter_lock:
+            if self._waiter is None:
+                self._waiter = Reply()
+            return self._waiter
+
+    def queue(self, event: RoomEvent) -> None:
+        """Queue an event for the next poll, without waking anything."""
+        self._events.append(event)
+
+    def reject(self, name: str, reply: Reply[Any], error: Exception) -> None:
+        """Report a failed call, both as an event and through its reply."""
+        self.queue(MoveRejected(name, str(error)))
+        reply.set_exception(error)
+        self._wake_reader()
+
+    def _wake_reader(self) -> None:
+        with self._waiter_lock:
+            waiter = self._waiter
+            self._waiter = None
+        if waiter is not None:
+            waiter.set_result(None)
+
+    # --- the member's trio loop ---
+
+    def notify(self, event: RoomEvent | None = None) -> None:
+        """Queue an event, if one is given, and wake everything that waits for a change."""
+        if event is not None:
+            self.queue(event)
+        self.changed.notify()
+        self._wake_reader()
+
+    async def wait_until(self, condition: Callable[[], object]) -> None:
+        """Wait until `condition` is true or the room is closed."""
+        while not condition() and not self.is_closed:
+            await self.changed.wait()
+
+    def close(self, reason: str) -> None:
+        """Queue `RoomClosed`, unless that has been done. The caller must then call `notify`."""
+        if not self.is_closed:
+            self.queue(RoomClosed(reason))  # first, so that a reader that sees `is_closed` gets the event
+            self.is_closed = True

@@ -1,0 +1,61 @@
+"""Publishes the room's committed state to the player's threads."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from failover.logs import player_logger
+from failover.rooms.player.notifier import Notifier
+from failover.rooms.protocol.commands import TICK_S
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.migration import check_readable
+from failover.rooms.rules.schema import Schema
+
+log = player_logger()
+
+
+class Published(NamedTuple):
+    """A state of the room. It is replaced as a whole, so a thread that reads it needs no lock."""
+
+    room: RoomState
+    arrived_at: float
+    """The local time at which the state was published."""
+    run: int
+    """Which of the link's members had the state, from 1. Their histories can differ, with unrelated revisions."""
+
+
+class Publisher:
+    """Holds the latest state that this program's rules can read."""
+
+    def __init__(self, schema: Schema, notifier: Notifier, clock: Callable[[], float]) -> None:
+        self._schema = schema
+        self._notifier = notifier
+        self._clock = clock
+        self.latest: Published | None = None
+        """None until the player has entered the room. It keeps its value while the member is reopened."""
+
+    def publish(self, room: RoomState, run: int) -> None:
+        """Show a state. Raises WrongVersion instead if it was written by rules that differ too much."""
+        previous = self.latest
+        if previous is not None and previous.room is room:
+            return
+        if previous is None or _rules_of(previous.room) != _rules_of(room):
+            check_readable(self._schema, room)
+        had_events = previous is not None and previous.room.event_count > 0
+        if room.is_legacy and room.event_count and not had_events:
+            log.warning("ctx.emit has no effect until every player has opened this room with the newer library")
+        self.latest = Published(room, self._clock(), run)
+        # A tick that only advances the clock must not cause a redraw.
+        if previous is None or previous.room.revision != room.revision or previous.run != run:
+            self._notifier.notify()
+
+    def room_time(self) -> float:
+        """Estimate the room's clock. It stops without a host, so the estimate stops once a tick is overdue."""
+        latest = self.latest
+        assert latest is not None
+        return latest.room.time + min(self._clock() - latest.arrived_at, 1.5 * TICK_S)
+
+
+def _rules_of(room: RoomState) -> object:
+    return room.version, room.shape, room.lobby_shape

@@ -1,0 +1,43 @@
+"""Derives a player's events by comparing two states, so that a player who skips states still gets them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from failover.rooms.events import MoveRejected, PhaseChanged, PlayerChanged, RoomEvent
+from failover.rooms.game import NO_SEAT, Player
+from failover.rooms.protocol.state import RoomState
+
+
+def events_between(before: RoomState, after: RoomState, me: bytes) -> Iterator[RoomEvent]:
+    """Yield the player and phase events that lead from one state to a later one."""
+    old = _others(before, me)
+    new = _others(after, me)
+    for player in old.values():
+        if player.id not in new:
+            yield _player_changed("left", player)
+    for player in new.values():
+        if player.id not in old and before.revision:  # the first state is not news
+            yield _player_changed("joined", player)
+        if player.is_connected != (player.id not in old or old[player.id].is_connected):
+            yield _player_changed("reconnected" if player.is_connected else "disconnected", player)
+    is_new_match = after.match != before.match
+    if is_new_match and before.phase == "playing":
+        yield PhaseChanged("over")
+    if is_new_match:
+        yield PhaseChanged("playing")
+    if me in after.refusals and (is_new_match or me not in before.refusals):
+        yield MoveRejected("on_join", after.refusals[me])
+    if after.start_refusal not in ("", before.start_refusal):
+        yield MoveRejected("ready", after.start_refusal)
+    if after.phase == "over" and (is_new_match or before.phase != "over"):
+        yield PhaseChanged("over")
+
+
+def _player_changed(change: str, player: Player) -> PlayerChanged:
+    return PlayerChanged(change, player.name, None if player.seat == NO_SEAT else player.seat)
+
+
+def _others(room: RoomState, me: bytes) -> dict[bytes, Player]:
+    everyone = (*room.players, *room.spectators)
+    return {each.id: each for each in everyone if not each.has_left and each.id != me}

@@ -1,0 +1,286 @@
+"""The replicated state of a room, and the rules for seating players.
+
+`RoomState.seat_holders` is the one answer to the question of who has a seat. Admission, bots and the lineup of the
+next match all derive from it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal
+
+from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player, has_guests
+from failover.rooms.protocol.answers import LastCall
+from failover.rooms.values.conversion import Converter, Plain, encode
+
+SCREENS_MAX = 8
+
+
+@dataclass(frozen=True)
+class Timer:
+    """A running timer. The method's name and the encoded arguments together identify it."""
+
+    name: str
+    arguments: bytes
+    deadline: float
+
+
+@dataclass(frozen=True)
+class Emitted:
+    """An event from `ctx.emit`."""
+
+    number: int
+    """Counts the room's events, from 1."""
+    stage: int
+    """The `RoomState.stage` in which the method was called, which orders the event among the phase changes."""
+    to: tuple[bytes, ...] | None
+    """The ids of the recipients, or None for everyone."""
+    value: bytes
+
+
+@dataclass(frozen=True)
+class Guest:
+    """What a room stores about a guest, in addition to the `Player`."""
+
+    token_hash: bytes
+    address: str
+    """The IP address from which the guest last called."""
+    called_at: float
+    """The Unix time of that call."""
+    events_before: int
+    """How many events the room had emitted when the guest joined."""
+    number: int = 0
+    """The number of the guest's last call. A call is run only if its number is higher."""
+    call_id: str = ""
+    """Distinguishes the last call from one to which another tab of the same browser gave the same number."""
+    reply: bytes = b""
+    """The encoded `GuestAnswer` of the last call, with which any member can answer a retry."""
+
+    @property
+    def last_call(self) -> LastCall:
+        """The fields with which a gateway answers the guest."""
+        return LastCall(self.number, self.call_id, self.reply)
+
+
+@dataclass(frozen=True)
+class RoomState:
+    """An immutable value that holds everything about a room, so any thread can read it.
+
+    Saved rooms store this class, and the classes in its fields, by field name. Changing their fields needs a new
+    protocol.
+    """
+
+    phase: Literal["lobby", "playing", "over"] = "lobby"
+    match: int = 0
+    """How many matches have started. A move carries this number, so that it cannot land in a later match."""
+    players: tuple[Player, ...] = ()
+    """The players in the lobby, or those of the latest match. The game's state refers to them by seat."""
+    spectators: tuple[Player, ...] = ()
+    """Everyone else, in the order in which they get a seat."""
+    game: bytes = encode(None)
+    """The game's own state, encoded. See `Schema.load`."""
+    result: Plain = Plain(None)
+    timers: tuple[Timer, ...] = ()
+    """The running timers, earliest deadline first."""
+    is_listed: bool = False
+    time: float = 0.0
+    """The cluster time of the last command."""
+    revision: int = 0
+    """Increases with every command that changes anything other than `time`."""
+    version: int = 0
+    """The `Game.version` of the state, or 0 until the room's first change; see `is_legacy`."""
+    shape: str = ""
+    """The `Converter.shape` of the annotations under which `game` was written, or "" if that is unknown."""
+    refusals: dict[bytes, str] = field(default_factory=dict)
+    """Why `Game.on_join` gave these spectators no seat in this match, by id."""
+    banned: tuple[str, ...] = ()
+    """The names of the people who were kicked from a listed room."""
+    watchers: tuple[bytes, ...] = ()
+    """The ids of the people who do not want a seat. After a match, they can still be in `players`."""
+    absent_members: int = 0
+    """How many members of the cluster failed before they entered the room. They hold no place in it."""
+    lobby: bytes = b""
+    """The encoded instance of `Game.lobby_type`, if the game has one."""
+    lobby_shape: str = ""
+    start_refusal: str = ""
+    """Why `setup` refused to start a match for which everyone is ready, in a game with a lobby."""
+    event_count: int = 0
+    events: tuple[Emitted, ...] = ()
+    """The events of the latest change, which thus reach the members as a part of it. See `EventLog`."""
+    guests: dict[bytes, Guest] = field(default_factory=dict)
+    gateways: dict[bytes, tuple[str, ...]] = field(default_factory=dict)
+    """The addresses, as "IP:PORT", at which each member serves guests."""
+    public_id: str = ""
+    """Identifies the room to browsers. It is not a secret."""
+    guest_code: str = ""
+    """The secret in `Room.url`. A kick clears it, and the first member to notice supplies a new one."""
+    types: str = ""
+    """The names that go with the positions in the stored values. See `SavedTypes`."""
+
+    @property
+    def stage(self) -> int:
+        """A number that increases whenever a match starts or ends. It is even during a match."""
+        return 2 * self.match + (self.phase != "playing")
+
+    @property
+    def is_legacy(self) -> bool:
+        """Whether the room uses protocol 1, in which the log holds moves instead of changes."""
+        return not self.version
+
+    @property
+    def people(self) -> list[Player]:
+        """The players and spectators who are in the room, connected or not. Bots are not included."""
+        return [each for each in (*self.players, *self.spectators) if not each.is_bot and not each.has_left]
+
+    def find(self, player_id: bytes | None) -> Player | None:
+        """Return the player, bot or spectator with this id, unless they have left."""
+        everyone = (*self.players, *self.spectators)
+        return next((each for each in everyone if each.id == player_id and not each.has_left), None)
+
+    def find_guest(self, token_hash: bytes) -> Player | None:
+        """Return the guest whose token has this hash."""
+        return next((self.find(key) for key, each in self.guests.items() if each.token_hash == token_hash), None)
+
+    def seated(self, players: Iterable[Player], spectators: Iterable[Player]) -> RoomState:
+        """Return the room with these players and spectators. This numbers the seats and picks the owner."""
+        players = list(players)
+        spectators = list(spectators)
+        people = [each for each in (*players, *spectators) if not each.is_bot and not each.has_left]
+        ranked = sorted(people, key=lambda each: not each.is_connected)
+        owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]
+        owners += [each for each in people if each.id in self.watchers and each.id in self.gateways]  # the screens
+
+        def placed(player: Player, seat: int) -> Player:
+            return replace(player, seat=seat, is_owner=any(player is each for each in owners))
+
+        return replace(
+            self,
+            players=tuple(placed(each, seat) for seat, each in enumerate(players)),
+            spectators=tuple(placed(each, NO_SEAT) for each in spectators),
+            watchers=tuple(each.id for each in people if each.id in self.watchers),
+            guests={each.id: self.guests[each.id] for each in people if each.id in self.guests},
+            gateways={each.id: self.gateways[each.id] for each in people if each.id in self.gateways},
+        )
+
+    def updated(self, player: Player) -> RoomState:
+        """Return the room with new values for one player or spectator."""
+        return self.seated(
+            (player if each.id == player.id and not each.has_left else each for each in self.players),
+            (player if each.id == player.id else each for each in self.spectators),
+        )
+
+    def without(self, player: Player) -> RoomState:
+        """Return the room after `player` has left. Once a match has started, the seat is kept but marked."""
+        if player.seat != NO_SEAT and self.phase != "lobby":
+            return self.updated(replace(player, has_left=True, is_connected=False, is_ready=False))
+        return self.seated(
+            (each for each in self.players if each.id != player.id),
+            (each for each in self.spectators if each.id != player.id),
+        )
+
+    def with_seat_for(self, player: Player, game: Game[Any]) -> RoomState | None:
+        """Return the room after a spectator has entered `players`, or None if that is not possible now.
+
+        After a match, `players` must stay as it is, because the game's state and views are indexed by seat.
+        """
+        players = list(self.players)
+        vacated = [each for each in players if each.has_left]
+        own = [each for each in vacated if each.id == player.id]
+        if self.phase == "over" or not self.free_seats(game):
+            return None
+        if len(players) < game.max_players and not own:
+            players.append(player)
+        else:
+            players[(own or vacated)[0].seat] = player
+        return self.seated(players, (each for each in self.spectators if each.id != player.id))
+
+    def with_watcher(self, player: Player, game: Game[Any]) -> RoomState:
+        """Return the room after a person has chosen to watch. Raises InvalidMove if that is not possible."""
+        if self.phase == "playing" and player.seat != NO_SEAT:
+            raise InvalidMove("The match has already started.")
+        if has_guests(game) and not player.is_guest:
+            places = self.free_screens(game)
+        else:
+            watching = sum(each.is_connected and each.id in self.watchers for each in self.people)
+            places = game.max_spectators - watching + len(self.screens(game))
+        if places <= 0:
+            raise InvalidMove("There is no place for another spectator.")
+        room = replace(self, watchers=(*self.watchers, player.id))
+        player = replace(player, is_ready=False)
+        if self.phase == "lobby" and player.seat != NO_SEAT:
+            return room.seated((each for each in room.players if each.id != player.id), (*room.spectators, player))
+        return room.updated(player)
+
+    def without_watcher(self, player: Player, game: Game[Any]) -> RoomState:
+        """Return the room after a spectator has asked for a seat. Raises InvalidMove if none is free."""
+        is_playing = self.phase == "playing"
+        if not (self.free_seats(game) if is_playing else game.max_players - len(self.lineup(game))):
+            raise InvalidMove("There is no free seat.")
+        return replace(self, watchers=tuple(each for each in self.watchers if each != player.id))
+
+    def is_available(self, player: Player) -> bool:
+        """Return whether a person or a bot is connected and wants a seat."""
+        return player.is_connected and player.id not in self.watchers
+
+    def seat_holders(self, game: Game[Any]) -> list[Player]:
+        """Return the people and bots who have a seat.
+
+        A player keeps a seat while disconnected, until the next match starts. After a match, the free seats belong
+        to the connected spectators. A disconnected spectator may never return, and therefore holds nothing.
+        """
+        players = [each for each in self.players if not each.has_left and each.id not in self.watchers]
+        waiting = [each for each in self.spectators if self.is_available(each) and self.phase == "over"]
+        return players + waiting[: max(0, game.max_players - len(players))]
+
+    def free_seats(self, game: Game[Any]) -> int:
+        """Return how many more people or bots could get a seat right now."""
+        if self.phase == "playing" and not game.join_in_progress:
+            return 0
+        return max(0, game.max_players - len(self.seat_holders(game)))
+
+    def lineup(self, game: Game[Any]) -> list[Player]:
+        """Return who would play if a match started now. Spectators replace the disconnected seat holders."""
+        return list(filter(self.is_available, (*self.players, *self.spectators)))[: game.max_players]
+
+    def next_players(self, game: Game[Any]) -> tuple[Player, ...]:
+        """Return the `lineup`, with the seats that it would get."""
+        return tuple(replace(each, seat=seat) for seat, each in enumerate(self.lineup(game)))
+
+    def current_players(self, game: Game[Any]) -> tuple[Player, ...]:
+        """Return the players of the running match, or else those of the next one."""
+        return self.players if self.phase == "playing" else self.next_players(game)
+
+    def as_current(self, player: Player, game: Game[Any]) -> Player:
+        """Return a person as in `current_players`, or else as a spectator."""
+        same = (each for each in self.current_players(game) if each.id == player.id and not each.has_left)
+        return next(same, None) or replace(player, seat=NO_SEAT)
+
+    def time_left(self, name: str, arguments: bytes, now: float) -> float | None:
+        """Return the seconds from `now` until a timer fires, or None if it is not running."""
+        same = (each for each in self.timers if (each.name, each.arguments) == (name, arguments))
+        return next((max(0.0, each.deadline - now) for each in same), None)
+
+    def screens(self, game: Game[Any]) -> list[Player]:
+        """Return the connected computers that only watch a game with guests. They need no spectator's place."""
+        watching = (each for each in self.people if each.is_connected and each.id in self.watchers)
+        return [each for each in watching if has_guests(game) and not each.is_guest]
+
+    def free_screens(self, game: Game[Any]) -> int:
+        """Return how many more screens the room can hold."""
+        return SCREENS_MAX - len(self.screens(game)) if has_guests(game) else 0
+
+    def capacity(self, game: Game[Any]) -> int:
+        """Return how many people the room can hold right now."""
+        holders = self.seat_holders(game)
+        watching = sum(each.is_connected and each not in holders for each in self.people) - len(self.screens(game))
+        return len(self.people) + max(0, self.free_seats(game) + game.max_spectators - watching)
+
+    def refuse_player(self, game: Game[Any]) -> str | None:
+        """Return why there is no place for a newcomer other than a screen, or None."""
+        if self.phase == "playing" and not game.join_in_progress and not game.max_spectators:
+            return "The match has already started."
+        return "The room is full." if len(self.people) >= self.capacity(game) else None
+
+
+ROOM = Converter(RoomState, "room")

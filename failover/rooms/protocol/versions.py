@@ -1,0 +1,23 @@
+"""How the members of a room agree on a protocol.
+
+They use the cluster's version, which the library raises only when every member supports the new one.
+
+    Protocol 1  The log holds commands; see `rooms.legacy`. The cluster's version is `Game.version`.
+    Protocol 2  The log holds changes. From here on, the cluster's version is `GAME_VERSION_MAX` plus the protocol,
+                and `Game.version` is part of the room's state instead.
+    Protocol 3  Adds `Absent`, `Batch`, `Enter`, `Watch`, the gateways' commands, and the room's optional fields.
+"""
+
+from __future__ import annotations
+
+GAME_VERSION_MAX = 65_000
+"""The cluster versions above this number identify room protocols."""
+CHANGES_VERSION = GAME_VERSION_MAX + 2
+"""The first cluster version whose log holds changes."""
+PROTOCOL_VERSION = GAME_VERSION_MAX + 3
+
+
+def version_refusal(room_version: int, joiner_version: int) -> str:
+    """Return the sentence for a joiner who has another `Game.version` than the room."""
+    who = "You" if joiner_version < room_version else "The other players"
+    return f"The room uses version {room_version} of the game, and you have {joiner_version}. {who} must update."

@@ -1,0 +1,58 @@
+"""What the state machine shows to the other tasks of its member."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Mapping
+from dataclasses import dataclass
+
+import trio
+
+from failover.rooms.protocol.event_log import EventLog
+from failover.rooms.protocol.state import RoomState
+
+
+class Signal:
+    """Wakes the trio tasks that are waiting for the next change."""
+
+    def __init__(self) -> None:
+        self._event = trio.Event()
+
+    def notify(self) -> None:
+        """Wake the tasks that are waiting now."""
+        self._event.set()
+        self._event = trio.Event()
+
+    async def wait(self) -> None:
+        """Wait for the next call to `notify`."""
+        await self._event.wait()
+
+
+@dataclass(frozen=True)
+class RoomView:
+    """The value of `Member.state` in a room."""
+
+    room: RoomState
+    encoded: bytes
+    """The bytes to which the next change applies. They are empty under protocol 1."""
+    index: int
+    """The log index of the last command."""
+    rejected: Container[int]
+    """The log indexes of the latest changes that this member answered with `NOT_APPLIED`."""
+    last_rejected: int
+    changed: Signal
+    """Notified after every batch of commands."""
+    rescheduled: Signal
+    """Notified only when the phase or the timers change, so that other moves do not wake the host's tasks."""
+    events: EventLog
+    is_current: bool
+    """Whether the members have agreed on this library's protocol, so that all commands can be used."""
+    generation: bytes
+    """The generation of the last command."""
+    last_revisions: Mapping[bytes, int]
+    """For each generation whose commands this member has applied, the last revision that this history includes."""
+
+    def includes(self, generation: bytes, revision: int) -> bool:
+        """Return whether this history is known to have passed through a state that a generation had."""
+        if generation == self.generation:
+            return revision <= self.room.revision
+        return revision <= self.last_revisions.get(generation, -1)

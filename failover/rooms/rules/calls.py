@@ -1,0 +1,94 @@
+"""Calls one method of the game on a copy of the state, and turns any failure into a rejection."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from failover import FailoverError
+from failover.logs import player_logger
+from failover.rooms.failures import is_interruption, message_of
+from failover.rooms.game import InvalidMove, Player, RoomRandom
+from failover.rooms.protocol.answers import bug_reason
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.context import CallContext
+from failover.rooms.rules.schema import Method, Schema
+from failover.rooms.values.conversion import Plain
+
+log = player_logger()
+
+REASON_MAX = 500
+
+OnBug = Callable[[str, BaseException], None]
+"""Receives the name of a method of the game, and the unexpected exception that it raised."""
+
+
+def log_bug(name: str, error: BaseException) -> None:
+    """Log an exception from the game's code, with its traceback."""
+    log.error("%s raised an exception; the room stays open", name, exc_info=error)
+
+
+def reason_of(rejection: Exception) -> str:
+    """Return an exception's message in a form that can always be encoded and sent."""
+    return message_of(rejection)[:REASON_MAX].encode(errors="replace").decode()
+
+
+class GameCaller:
+    """Makes the calls that one command causes. They share its random numbers."""
+
+    def __init__(self, schema: Schema, random: RoomRandom, on_bug: OnBug) -> None:
+        self._schema = schema
+        self._random = random
+        self._on_bug = on_bug
+
+    def call(
+        self,
+        room: RoomState,
+        time: float,
+        name: str,
+        player: Player | None,
+        arguments: dict[str, Any],
+        move: Method | None = None,
+    ) -> tuple[RoomState, Plain | None]:
+        """Call a method. Return the new room, and the plain return value if the method is `move`.
+
+        Raises:
+            InvalidMove: The method rejected the call or failed, or its result cannot be stored.
+        """
+        schema = self._schema
+        room = replace(room, time=time)
+        ctx = CallContext(schema, room, self._random, player)
+        try:
+            if name == "setup":
+                state = schema.game.setup(ctx)
+                schema.check_declared(state)
+                return schema.store(ctx.finish(), state), None
+            method = getattr(schema.game, name)
+            if move is not None and move.is_lobby_move:
+                result = move.dump_result(method(ctx.lobby, ctx, **arguments))
+                return ctx.finish(), result
+            state = schema.load(room)
+            returned = method(state, ctx, **arguments)
+            value = move.dump_result(returned) if move else None
+            return schema.store(ctx.finish(), state), value
+        except InvalidMove:
+            raise
+        except BaseException as error:
+            if is_interruption(error):
+                raise
+            self._on_bug(schema.qualified(name), error)
+            raise InvalidMove(bug_reason(schema.qualified(name), _detail_of(error))) from error
+
+    def report_rejection(self, name: str, rejection: InvalidMove) -> None:
+        """Report the rejection of a hook or a timer as a bug, because these have no sender to receive it."""
+        if rejection.__cause__ is None:  # otherwise, `call` has reported the cause
+            self._on_bug(self._schema.qualified(name), rejection)
+
+
+def _detail_of(error: BaseException) -> str:
+    message = re.sub(r" at 0x[0-9a-fA-F]+", "", message_of(error))  # an address means nothing to a player
+    if isinstance(error, FailoverError):
+        return message
+    return f"{type(error).__name__}: {message}"

@@ -1,0 +1,130 @@
+"""The implementation of `GameContext`, which collects the side effects of one call to the game's code."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from functools import cached_property
+from typing import Any
+
+from failover import UsageError
+from failover.rooms.game import NO_SEAT, Player, RoomRandom
+from failover.rooms.protocol.state import Emitted, RoomState, Timer
+from failover.rooms.rules.schema import PAYLOAD_MAX, STATE_MAX, Schema
+from failover.rooms.values.conversion import Converter, encode
+
+TIMERS_MAX = 256
+EMITS_MAX = 256
+"""How many events one call of a method may emit. Together, they are limited to `PAYLOAD_MAX` bytes."""
+RESULT = Converter(Any, "the result of the match")
+
+
+class CallContext:
+    """A `GameContext` whose changes take effect only through `finish`."""
+
+    def __init__(self, schema: Schema, room: RoomState, random: RoomRandom, player: Player | None) -> None:
+        self._schema = schema
+        self._player = player
+        self._stage = room.stage
+        self._is_in_match = room.phase == "playing"
+        self._events: list[Emitted] = []
+        self._room = room
+        self.players = room.current_players(schema.game)
+        self.random = random
+        self.time = room.time
+        self.match = room.match
+
+    def finish(self) -> RoomState:
+        """Return the room with the call's side effects. Raises Mismatch if the lobby cannot be stored."""
+        room = self._schema.store_lobby(self._room, self.lobby) if "lobby" in vars(self) else self._room
+        if not self._events:
+            return room
+        return replace(room, events=(*room.events, *self._events), event_count=self._events[-1].number)
+
+    @cached_property
+    def lobby(self) -> Any:
+        """See `GameContext.lobby`. Most calls do not use it, and then do not pay for it."""
+        return self._schema.load_lobby(self._room)
+
+    @property
+    def player(self) -> Player:
+        """See `GameContext.player`."""
+        if self._player is None:
+            raise UsageError("ctx.player exists only in moves and on_... hooks; use ctx.players[seat] here")
+        return self._player
+
+    def start_timer(self, method: Callable[..., None], seconds: float, /, *args: object, **kwargs: object) -> None:
+        """See `GameContext.start_timer`."""
+        self._require_match("start_timer")
+        if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
+            raise UsageError(f"a timer's duration must be a number of seconds, 0 or more, got {seconds!r}")
+        name, arguments, others = self._identify(method, args, kwargs)
+        if len(others) >= TIMERS_MAX:
+            raise UsageError(f"at most {TIMERS_MAX} timers can run at once")
+        deadline = float(self.time + seconds)  # a subclass of float, such as NumPy's, cannot be stored
+        timers = sorted((*others, Timer(name, arguments, deadline)), key=lambda each: each.deadline)
+        if self._room.phase == "playing":
+            self._room = replace(self._room, timers=tuple(timers))
+
+    def cancel_timer(self, method: Callable[..., None], /, *args: object, **kwargs: object) -> None:
+        """See `GameContext.cancel_timer`."""
+        self._room = replace(self._room, timers=self._identify(method, args, kwargs)[2])
+
+    def time_left(self, method: Callable[..., None], /, *args: object, **kwargs: object) -> float | None:
+        """See `GameContext.time_left`."""
+        name, arguments, _ = self._identify(method, args, kwargs)
+        return self._room.time_left(name, arguments, self.time)
+
+    def emit(self, value: object, to: int | Player | Iterable[int | Player] | None = None) -> None:
+        """See `GameContext.emit`."""
+        data = self._schema.event.encode(value)
+        size = len(data) + sum(len(each.value) for each in self._events)
+        if len(self._events) >= EMITS_MAX or size > PAYLOAD_MAX:
+            raise UsageError(f"one call can emit at most {EMITS_MAX} events, with {PAYLOAD_MAX:,} bytes in all")
+        recipients = None
+        if to is not None:
+            recipients = tuple(
+                dict.fromkeys(
+                    map(self._id_of, to if isinstance(to, Iterable) and not isinstance(to, str | bytes) else [to])
+                )
+            )
+        self._events.append(Emitted(self._room.event_count + len(self._events) + 1, self._stage, recipients, data))
+
+    def reset_ready(self) -> None:
+        """See `GameContext.reset_ready`."""
+        groups = self._room.players, self._room.spectators
+        self._room = self._room.seated(*([replace(each, is_ready=False) for each in group] for group in groups))
+
+    def end(self, result: object = None) -> None:
+        """See `GameContext.end`."""
+        self._require_match("end")
+        plain = RESULT.dump(result)
+        if (size := len(encode(plain))) > STATE_MAX:
+            raise UsageError(
+                f"the result of the match is too large: {size:,} bytes, and the limit is {STATE_MAX:,}"
+            )
+        self._room = replace(self._room, phase="over", result=plain, timers=())
+
+    def _require_match(self, name: str) -> None:
+        if not self._is_in_match:
+            raise UsageError(f"ctx.{name} works only during a match")
+
+    def _id_of(self, recipient: object) -> bytes:
+        if isinstance(recipient, Player) and type(recipient.id) is bytes:
+            return recipient.id
+        if recipient == NO_SEAT:
+            raise UsageError("a spectator has no seat; pass the Player instead, as in to=ctx.player")
+        if type(recipient) is not int or not 0 <= recipient < len(self.players):
+            raise UsageError(
+                f"`to` must be a Player or a seat from 0 to {len(self.players) - 1}, got {recipient!r:.60}"
+            )
+        return self.players[recipient].id
+
+    def _identify(
+        self, method: object, args: tuple[object, ...], kwargs: dict[str, object]
+    ) -> tuple[str, bytes, tuple[Timer, ...]]:
+        """Return a timer's name and encoded arguments, and all the other running timers."""
+        timer = self._schema.find("timer", method)
+        key = timer.name, timer.encode_arguments(args, kwargs)
+        return *key, tuple(each for each in self._room.timers if (each.name, each.arguments) != key)

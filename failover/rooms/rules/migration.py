@@ -1,0 +1,138 @@
+"""Carries a room's state and lobby over to the rules that this program has, after they were edited or updated."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from failover import WrongVersion
+from failover.logs import player_logger
+from failover.rooms.failures import describe, is_interruption
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.saved_calls import SavedCalls
+from failover.rooms.rules.saved_types import saved_layout
+from failover.rooms.rules.schema import Schema
+from failover.rooms.values.conversion import Converter, Mismatch, decode_untrusted
+
+log = player_logger()
+
+
+class _Part(NamedTuple):
+    """The match's state or the lobby, as a room has stored it."""
+
+    name: str
+    migrate: str
+    """The name of the game's method that converts this part."""
+    data: bytes
+    shape: str
+    converter: Converter
+    load: Callable[..., Any]
+    store: Callable[[RoomState, object], RoomState]
+
+
+def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
+    if room.match:
+        yield _Part("state", "migrate", room.game, room.shape, schema.state, schema.load, schema.store)
+    if schema.lobby is not None:
+        yield _Part(
+            "lobby",
+            "migrate_lobby",
+            room.lobby,
+            room.lobby_shape,
+            schema.lobby,
+            schema.load_lobby,
+            schema.store_lobby,
+        )
+
+
+def migrated(schema: Schema, room: RoomState) -> RoomState:
+    """Return the room with a state that fits these rules. Only the host calls this, because it runs `migrate`.
+
+    Raises:
+        WrongVersion: The state does not fit, or is from a newer version.
+    """
+    game = schema.game
+    parts = list(_parts(schema, room))
+    calls = _calls(schema, room)
+    is_current = (room.version, room.shape, room.types) == (game.version, schema.state.shape, calls.new_types())
+    if is_current and all(part.shape == part.converter.shape for part in parts):
+        return room
+    check_readable(schema, room, allows_older=True)
+    updated = calls.converted()
+    updated = replace(updated, version=game.version, shape=schema.state.shape, revision=room.revision + 1)
+    dropped: list[str] = []
+    for part in parts:
+        try:
+            if _needs_migrate(schema, room, part):
+                layout = saved_layout(room, part.converter, part.shape, part.data)
+                data = part.converter.thaw(decode_untrusted(part.data), layout)
+                returned = getattr(game, part.migrate)(data, room.version)
+                value = part.converter.adapt(data if returned is None else returned, dropped.append)
+            else:
+                value = part.load(room, dropped.append)
+            updated = part.store(updated, value)
+        except Mismatch as error:
+            raise _misfit(schema, room, part, error) from None
+        except BaseException as error:
+            if is_interruption(error):
+                raise
+            problem = f"{schema.qualified(part.migrate)} raised {describe(error)}"
+            log.exception("%s raised an exception", schema.qualified(part.migrate))
+            raise _misfit(schema, room, part, problem) from error
+    for path in dropped:
+        log.warning("dropped %s from the room, because the game no longer has that field", path)
+    return updated
+
+
+def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = False) -> None:
+    """Raise WrongVersion unless these rules can use the room's state, without running any of them.
+
+    Args:
+        allows_older: Whether the state may be from an older version, because it is about to be migrated.
+    """
+    version = schema.game.version
+    versions = f"The room uses version {room.version} of the game, but this computer has version {version}."
+    if room.version > version:
+        raise WrongVersion(f"{versions} Update the game.")
+    if 0 < room.version < version and not allows_older:
+        raise WrongVersion(f"{versions} The other players must update the game.")
+    for part in _parts(schema, room):
+        if part.shape != part.converter.shape and not _needs_migrate(schema, room, part):
+            try:
+                part.load(room)
+            except Mismatch as error:
+                raise _misfit(schema, room, part, error) from None
+    try:
+        _calls(schema, room).check()
+    except Mismatch as error:
+        raise WrongVersion(
+            f"A running timer does not fit version {version} of the game: {error}. Keep the earlier type of that "
+            "parameter, or open the room once with the rules that it was played with. The saved game is unchanged."
+        ) from None
+
+
+def _calls(schema: Schema, room: RoomState) -> SavedCalls:
+    is_migrating = any(_needs_migrate(schema, room, part) for part in _parts(schema, room))
+    return SavedCalls(schema, room, trusts_positions=is_migrating)
+
+
+def _needs_migrate(schema: Schema, room: RoomState, part: _Part) -> bool:
+    return bool(part.data) and schema.overrides(part.migrate) and 0 < room.version < schema.game.version
+
+
+def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> WrongVersion:
+    version = schema.game.version
+    method = schema.qualified(part.migrate)
+    if _needs_migrate(schema, room, part):
+        remedy = f"Correct {method}."
+    elif room.is_legacy:
+        remedy = "Open it once with the rules that it was played with."
+    elif room.version < version:
+        remedy = f"Define {method} to convert it."
+    else:
+        remedy = f"Set version = {version + 1} and define {method} to convert it."
+    return WrongVersion(
+        f"The room's {part.name}, from version {room.version or version} of the game, does not fit version "
+        f"{version}: {problem}. {remedy} The saved game is unchanged."
+    )

@@ -1,0 +1,63 @@
+"""The record in `RoomState.types`: the layouts under which a room's values were written."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field
+from functools import lru_cache
+
+from failover.rooms.protocol.changes import TYPES_PREFIX
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.values.conversion import Converter, Mismatch
+from failover.rooms.values.layout_search import find_undo, undone
+from failover.rooms.values.layouts import Layout, Row, from_rows
+
+_STORED = Converter(tuple[int, int, dict[str, list[Row]]], "types")
+
+
+@dataclass(frozen=True)
+class SavedTypes:
+    """The types of the rules that last hosted a room, unless their library was too old to record them."""
+
+    version: int = 0
+    """The `Game.version` of those rules."""
+    stale_events: int = 0
+    """How many events the room had emitted when their type last changed. Those can no longer be read."""
+    layouts: dict[str, Layout] = field(default_factory=dict)
+    """The layouts, by `Converter.name`."""
+
+    def dump(self) -> str:
+        """Return the value for `RoomState.types`."""
+        rows = {name: layout.rows for name, layout in self.layouts.items()}
+        return TYPES_PREFIX + json.dumps(
+            [self.version, self.stale_events, rows], separators=(",", ":"), sort_keys=True
+        )
+
+
+def saved_types(room: RoomState) -> SavedTypes:
+    """Return a room's record. It is empty if a host with failover 0.3.0 has changed the rules since."""
+    types = _parse(room.types)
+    state = types.layouts.get("state")
+    if state is None or (types.version, state.digest) != (room.version, room.shape):
+        return SavedTypes()
+    return types
+
+
+def saved_layout(room: RoomState, converter: Converter, digest: str, data: bytes) -> Layout | None:
+    """Return the layout of the state or the lobby, given its digest and its encoding, or None if it is unknown."""
+    recorded = _parse(room.types).layouts.get(converter.name)
+    if recorded is not None and recorded.digest == digest:
+        return recorded
+    if room.is_legacy or not converter.layout.has_positions:
+        return None
+    undo = find_undo(converter.layout, digest, data)
+    return None if undo is None else undone(converter.layout, undo)
+
+
+@lru_cache(maxsize=16)
+def _parse(text: str) -> SavedTypes:
+    try:
+        version, stale_events, rows = _STORED.load(json.loads(text.removeprefix(TYPES_PREFIX)))
+        return SavedTypes(version, stale_events, {name: from_rows(each) for name, each in rows.items()})
+    except (ValueError, IndexError, RecursionError, Mismatch):
+        return SavedTypes()

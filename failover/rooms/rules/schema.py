@@ -1,0 +1,313 @@
+"""Inspects a `Game` subclass: validates its attributes, and converts its state, moves and timers."""
+
+from __future__ import annotations
+
+import dataclasses
+import enum
+import functools
+import inspect
+import re
+import typing
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from failover import UsageError
+from failover.logs import player_logger
+from failover.rooms.game import DURING_MATCH, ROLE, Game
+from failover.rooms.protocol.state import RoomState, Timer
+from failover.rooms.protocol.versions import GAME_VERSION_MAX
+from failover.rooms.rules.saved_types import saved_layout
+from failover.rooms.values.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
+from failover.rooms.values.encoder import CachingEncoder
+from failover.rooms.values.shapes import NeedsAnnotation
+
+log = player_logger()
+
+PAYLOAD_MAX = 60_000
+"""The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""
+STATE_MAX = 10_000_000
+"""The size limit, in bytes, for the encoded state."""
+LOBBY_MAX = 1_000_000
+LIVE_MAX = 500
+"""The size limit for a live value, which keeps eight players at 60 Hz near the rate limit of their messages."""
+PEOPLE_MAX = 28
+_LOBBY_NEEDED = "the game must set lobby_type to a dataclass whose fields all have defaults"
+_HOOKS = ("setup", "view", "spectator_view", "on_join", "on_disconnect", "on_reconnect", "on_leave")
+
+
+class Method:
+    """A move or a timer, with converters for its arguments and its return value."""
+
+    def __init__(self, name: str, function: Callable[..., Any], is_legacy: bool) -> None:
+        self.name = name
+        self.is_lobby_move = hasattr(function, DURING_MATCH)
+        self.during_match: bool = getattr(function, DURING_MATCH, True)
+        parameters = list(inspect.signature(function).parameters.values())
+        is_named = (each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters[3:])
+        if len(parameters) < 3 or not all(is_named) or inspect.iscoroutinefunction(function):
+            raise UsageError(
+                f"{function.__qualname__} must have the form `def {name}(self, state, ctx, ...)`, without async, "
+                "*args or **kwargs"
+            )
+        self.signature = inspect.Signature(parameters[3:])
+        hints = type_hints(function)
+        self.arguments = {
+            each: Converter(hints.get(each, Any), f"{name}: {each}", is_legacy=is_legacy)
+            for each in self.signature.parameters
+        }
+        self.result = Converter(hints.get("return", Any), f"{name}: the return value", is_legacy=is_legacy)
+
+    def encode_arguments(self, args: Sequence[object], kwargs: Mapping[str, object]) -> bytes:
+        """Check and encode a call's arguments. Raises Mismatch, which names the argument."""
+        try:
+            bound = self.signature.bind(*args, **kwargs)
+        except TypeError as error:
+            raise Mismatch(str(error), f"{self.name}:") from None
+        bound.apply_defaults()
+        plain = {name: self.arguments[name].dump(value) for name, value in bound.arguments.items()}
+        data = encode(plain)
+        if len(data) > PAYLOAD_MAX:
+            largest = max(plain, key=lambda name: len(encode(plain[name])))
+            raise _too_large(f"{self.name}: {largest}", len(data))
+        return data
+
+    def decode_arguments_untrusted(self, data: bytes) -> dict[str, Any]:
+        """Decode and check a call's arguments. Raises Mismatch or MalformedBytes."""
+        plain = decode_untrusted(data)
+        if type(plain) is not dict or plain.keys() != self.arguments.keys():
+            raise Mismatch(f"takes the arguments ({', '.join(self.arguments)})", self.name)
+        return {name: converter.load(plain[name]) for name, converter in self.arguments.items()}
+
+    def adapt_arguments(self, data: bytes) -> dict[str, Any]:
+        """Decode arguments that may predate an edit of the method. Raises Mismatch or TypeError."""
+        with suppress(Mismatch):
+            return self.decode_arguments_untrusted(data)
+        arguments = self.signature.bind(**thaw(decode_untrusted(data))).arguments
+        return {name: self.arguments[name].adapt(value) for name, value in arguments.items()}
+
+    def dump_result(self, value: object) -> Plain:
+        """Check a move's return value, and convert it to plain data. Raises Mismatch."""
+        plain = self.result.dump(value)
+        if plain is not None and (size := len(encode(plain))) > PAYLOAD_MAX:
+            raise _too_large(f"{self.name}: the return value", size)
+        return plain
+
+
+class Message:
+    """Converts events or live values. Unlike the state, each is sent whole, and decoded by its recipients."""
+
+    def __init__(self, kind: type[Game[Any]], attribute: str, name: str, size_max: int) -> None:
+        declared = _declared_type(kind, attribute)
+        self.converter = Converter(declared, name)
+        self._name = name
+        self._size_max = size_max
+        self._hint = f"; set {kind.__name__}.{attribute}" if declared is Any else ""
+
+    def encode(self, value: object) -> bytes:
+        """Check and encode a value. Raises Mismatch, which names the field."""
+        try:
+            plain = self.converter.dump(value)
+        except NeedsAnnotation as error:
+            raise Mismatch(error.problem + self._hint, error.path) from None
+        return _encode_within(plain, self._name, self._size_max)
+
+    def decode_untrusted(self, data: bytes) -> Any:
+        """Decode a value, whose sender may have edited the rules. Raises Mismatch or MalformedBytes."""
+        return self.converter.load(decode_untrusted(data))
+
+
+class Schema:
+    """Everything that a room needs to know about a game. Use `schema_of` to get one."""
+
+    def __init__(self, kind: type[Game[Any]], is_legacy: bool = False) -> None:
+        _check_attributes(kind)
+        self._is_legacy = is_legacy
+        self.game = kind()
+        self._state_type = _state_type(kind)
+        self.state = Converter(self._state_type, "state", is_legacy=is_legacy)
+        lobby_type = _declared_type(kind, "lobby_type")
+        self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
+        self.event = Message(kind, "event_type", "event", PAYLOAD_MAX)
+        self.live = Message(kind, "live_type", "live", LIVE_MAX)
+        self._last: tuple[bytes, Plain] = b"", Plain(None)
+        """The state that was last stored or loaded, in both forms, which spares the host decoding it."""
+        self._spares: dict[tuple[int, str], tuple[bytes, Any]] = {}
+        self._encoder = CachingEncoder()
+        self._reported: set[str] = set()
+        self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
+        """The game's moves and timers, by role and name."""
+        for name, function in inspect.getmembers(kind, inspect.isfunction):
+            if hasattr(function, ROLE):
+                self.methods[getattr(function, ROLE)][name] = Method(name, function, is_legacy)
+            if hasattr(function, DURING_MATCH) and self.lobby is None:
+                raise UsageError(f"{self.qualified(name)} is a lobby move, so {_LOBBY_NEEDED}")
+        if self.lobby is not None:
+            self.store_lobby(RoomState(), _new_lobby(kind))
+
+    def overrides(self, name: str) -> bool:
+        """Return whether the game defines one of `Game`'s optional methods. A move of that name does not count."""
+        method = getattr(type(self.game), name)
+        return method is not getattr(Game, name) and not hasattr(method, ROLE)
+
+    @functools.cached_property
+    def legacy(self) -> Schema:
+        """The schema for protocol 1, which checks less."""
+        return self if self._is_legacy else Schema(type(self.game), is_legacy=True)
+
+    def qualified(self, name: str) -> str:
+        """Return the name of one of the game's methods, with its class."""
+        return f"{type(self.game).__name__}.{name}"
+
+    def load(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
+        """Return a copy of the game's state. Raises Mismatch if it was written by rules that differ too much."""
+        if room.is_legacy and not self._is_legacy:
+            return self.legacy.load(room, on_drop)
+        if (spare := self._spares.pop((id(room.game), room.shape), None)) is not None:
+            return spare[1]
+        if (last := self._last)[0] != room.game:
+            last = self._last = room.game, decode_untrusted(room.game)
+        if room.shape == self.state.shape:
+            return self.state.copy(last[1])
+        layout = saved_layout(room, self.state, room.shape, room.game)
+        # A snapshot of protocol 1 has no digest, and such a room requires unchanged rules.
+        return self.state.restore(last[1], layout, on_drop, trusts_positions=room.is_legacy)
+
+    def load_lobby(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
+        """Return a copy of the lobby, like `load`. Raises UsageError if the game has none."""
+        if self.lobby is None:
+            raise UsageError(f"to use ctx.lobby, {_LOBBY_NEEDED}")
+        if not room.lobby:
+            return _new_lobby(type(self.game))
+        plain = decode_untrusted(room.lobby)
+        if room.lobby_shape == self.lobby.shape:
+            return self.lobby.copy(plain)
+        return self.lobby.restore(plain, saved_layout(room, self.lobby, room.lobby_shape, room.lobby), on_drop)
+
+    def store_lobby(self, room: RoomState, lobby: object) -> RoomState:
+        """Return the room with a new lobby. Raises Mismatch if that cannot be stored."""
+        assert self.lobby is not None
+        data = _encode_within(self.lobby.dump(lobby, self._report_shared), "lobby", LOBBY_MAX)
+        return dataclasses.replace(room, lobby=data, lobby_shape=self.lobby.shape)
+
+    def prepare(self, room: RoomState) -> None:
+        """Make the copy for the next `load` of this state now, while the host is waiting for the disk anyway."""
+        # The value keeps the bytes alive, so their id stays unique. Hashing them instead would take too long.
+        with suppress(Mismatch):  # the call that needs the state reports this
+            self._spares = {(id(room.game), room.shape): (room.game, self.load(room))}
+
+    def store(self, room: RoomState, state: object) -> RoomState:
+        """Return the room with a new state of the game. Raises Mismatch if that cannot be stored."""
+        plain = self.state.dump(state, self._report_shared)
+        data = self._encoder.encode(plain)
+        if len(data) > STATE_MAX and not self._is_legacy:
+            raise _too_large("state", len(data), STATE_MAX)
+        self._last = data, plain
+        return dataclasses.replace(room, game=data, shape=self.state.shape)
+
+    def _report_shared(self, first: str, second: str) -> None:
+        if (fields := re.sub(r"\[\d+\]", "[]", f"{first} {second}")) not in self._reported:
+            self._reported.add(fields)
+            log.warning(
+                "%s and %s of %s are the same object, but each field is stored separately, so a later change to "
+                "one will not affect the other; store an index or a key, or make a copy",
+                first,
+                second,
+                type(self.game).__name__,
+            )
+
+    def timer_arguments(self, timer: Timer) -> dict[str, Any] | None:
+        """Return the arguments for a timer's method, or None if the rules have no method that accepts them."""
+        with suppress(KeyError, TypeError, Mismatch):
+            return self.methods["timer"][timer.name].adapt_arguments(timer.arguments)
+        return None
+
+    def check_declared(self, state: object) -> None:
+        """Raise UsageError if `setup` returned a dataclass, but the game does not declare its state type."""
+        if self._state_type is Any and dataclasses.is_dataclass(state):
+            game = type(self.game).__name__
+            kind = type(state).__name__
+            raise UsageError(f"the state is a {kind}, which must be declared: write `class {game}(Game[{kind}])`")
+
+    def find(self, role: str, function: object) -> Method:
+        """Return the move or timer for a bound or unbound method. Raises UsageError if it lacks the decorator."""
+        name = getattr(function, "__name__", repr(function))
+        if not hasattr(function, ROLE) or name not in self.methods[role]:
+            game = type(self.game).__name__
+            raise UsageError(f"{name} is not a {role} of {game}; pass a method that is decorated with @{role}")
+        return self.methods[role][name]
+
+
+def schema_of(kind: type[Game[Any]]) -> Schema:
+    """Return the schema of a game class. Raises UsageError if the class is incomplete or invalid."""
+    if not (isinstance(kind, type) and issubclass(kind, Game)):
+        raise UsageError(f"the game must be a subclass of Game (the class itself, not an instance), got {kind!r}")
+    return _cached_schema(kind)
+
+
+_cached_schema: Callable[[Any], Schema] = functools.cache(Schema)
+
+
+def _check_attributes(kind: type[Game[Any]]) -> None:
+    name = kind.__name__
+    if not isinstance(getattr(kind, "id", None), str) or not kind.id:
+        raise UsageError(f'{name} needs a unique id, for example: id = "org.example.{name.lower()}"')
+    if kind.setup is Game.setup:
+        raise UsageError(f"{name} needs a method `setup(self, ctx)` that returns the initial state")
+    if not 1 <= kind.min_players <= kind.max_players <= kind.max_players + kind.max_spectators <= PEOPLE_MAX:
+        raise UsageError(
+            f"{name} needs 1 <= min_players <= max_players, and at most {PEOPLE_MAX} players and spectators; got "
+            f"min_players={kind.min_players}, max_players={kind.max_players}, max_spectators={kind.max_spectators}"
+        )
+    if type(kind.version) is not int or not 1 <= kind.version <= GAME_VERSION_MAX:
+        raise UsageError(f"{name}.version must be an integer from 1 to {GAME_VERSION_MAX:,}, got {kind.version!r}")
+    for hook in _HOOKS:
+        if inspect.iscoroutinefunction(getattr(kind, hook)):
+            raise UsageError(f"{name}.{hook} must not be async")
+    if not inspect.iscoroutinefunction(kind.run_on_host):
+        raise UsageError(f"{name}.run_on_host must be async; write `async def run_on_host(self, host)`")
+
+
+def _state_type(kind: type[Game[Any]]) -> Any:
+    """Return the `X` in `Game[X]`, or else the return annotation of `setup`."""
+    for ancestor in kind.__mro__:
+        for base in vars(ancestor).get("__orig_bases__", ()):
+            if typing.get_origin(base) is Game and not isinstance(state := typing.get_args(base)[0], TypeVar):
+                return state
+    return type_hints(kind.setup).get("return", Any)
+
+
+def _declared_type(kind: type[Game[Any]], attribute: str) -> Any:
+    """Return an attribute such as `event_type`, or its default if the game predates it and keeps a value there."""
+    declared = getattr(kind, attribute)
+    return getattr(Game, attribute) if isinstance(declared, str | int | enum.Enum) else declared
+
+
+def _new_lobby(kind: type[Game[Any]]) -> Any:
+    try:
+        return kind.lobby_type()
+    except TypeError as error:
+        raise UsageError(f"cannot create the lobby of {kind.__name__} ({error}); {_LOBBY_NEEDED}") from None
+
+
+def _encode_within(plain: Any, name: str, limit: int) -> bytes:
+    """Encode plain data. If it is too large, raise Mismatch for the field that holds most of it."""
+    if len(data := encode(plain)) <= limit:
+        return data
+    while True:
+        match plain:
+            case (int(), dict() as fields):  # an alternative of a union
+                plain = fields
+            case dict() if plain and all(type(key) is str for key in plain):
+                size, key = max((len(encode(item)), key) for key, item in plain.items())
+                if 2 * size < len(data):
+                    break
+                plain = plain[key]
+                name = f"{name}.{key:.40}"
+            case _:
+                break
+    raise _too_large(name, len(data), limit)
+
+
+def _too_large(name: str, size: int, limit: int = PAYLOAD_MAX) -> Mismatch:
+    return Mismatch(f"is too large: {size:,} bytes, and the limit is {limit:,}", name)

@@ -1,0 +1,14 @@
+"""The life of a room on one computer, from opening to closing.
+
+`open_session` is the entry point.
+
+    options.py       what the program has asked for
+    log_filter.py    keeps the low-level API's warnings off a player's terminal
+    members.py       assembles a member from the state machine and the server function
+    saved_check.py   checks that the rules can continue a saved room
+    save_slot.py     keeps the saved room's summary up to date
+    departure.py     decides whether to keep the seat, and leaves
+    arrival.py       chooses between a saved room and a new one
+    lockout.py       finds a ticket for a member that the others ignore
+    session.py       runs, reopens and closes the member
+"""

@@ -1,0 +1,161 @@
+"""Opens a session's first member: on the saved room that the target leads to, or else on a new storage file.
+
+A seat belongs to the key in a storage file, so finding the right file is what gives a player their seat back.
+"""
+
+from __future__ import annotations
+
+from contextlib import AsyncExitStack, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+import failover
+from failover import BadTicket, Member, NotAdmitted, StorageCopied, StorageCorrupt, StorageInUse
+from failover.node.bootstrap.archives import archive_storage
+from failover.rooms import codes, saved
+from failover.rooms.legacy.joining import refused_game_version
+from failover.rooms.player.link import Link
+from failover.rooms.protocol.versions import CHANGES_VERSION, version_refusal
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.saved import SavedRoom, Summary
+from failover.rooms.session.departure import leave
+from failover.rooms.session.members import open_room_member
+from failover.rooms.session.options import RoomOptions
+from failover.rooms.session.save_slot import SaveSlot
+from failover.rooms.session.saved_check import check_saved
+
+
+class Opened(NamedTuple):
+    """An open member, and the saved room on which it runs."""
+
+    member: Member[RoomView]
+    slot: SaveSlot
+
+
+class Arrival:
+    """Opens one member, which stays open until `stack` is closed. Its errors are worded for the player."""
+
+    def __init__(self, stack: AsyncExitStack, options: RoomOptions, link: Link) -> None:
+        self._stack = stack
+        self._options = options
+        self._link = link
+        self._game = type(options.schema.game)
+
+    async def open(self) -> Opened:
+        """Resume, join or create the room."""
+        options = self._options
+        if isinstance(options.target, SavedRoom):
+            return await self._resume(options.target)
+        if options.code is not None:
+            return await self._join(options.code)
+        return await self._open_new(None)
+
+    async def _resume(self, room: SavedRoom) -> Opened:
+        if not room.path.exists():
+            raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
+        if saved.archive_of(room) is not None:  # one that cannot be resumed must stay an archive
+            check_saved(self._options.schema, room.path)
+        path = saved.unarchived(self._game, room)
+        summary = saved.read_summary(path) or Summary(self._game.version, room.name)
+        return await self._open_saved(path, summary, None)
+
+    async def _join(self, code: str) -> Opened:
+        own_rooms = {
+            path: summary
+            for _, path, summary in saved.all_rooms(self._game)
+            if codes.is_same_name(summary.name, self._options.name)
+        }
+        key = codes.key_of(code)
+        if key.startswith(codes.TICKET_PREFIX):
+            return await self._join_with_ticket(code, own_rooms)
+        for path, summary in own_rooms.items():  # a paused room does not answer to its code, so check these first
+            if key in summary.keys:
+                return await self._open_saved(path, summary, None)
+        ticket = await self._look_up(code, own_rooms)
+        return await self._join_with_ticket(ticket, own_rooms)
+
+    async def _look_up(self, code: str, own_rooms: dict[Path, Summary]) -> str:
+        try:
+            return await failover.ticket_by_code(code, **self._options.for_lookup())
+        except BadTicket:
+            return code  # opening the member reports this
+        except failover.Unreachable as error:
+            saved_codes = [each.code for each in own_rooms.values() if each.code]
+            if saved_codes:
+                problem = str(error).rstrip(".")
+                error.args = (f"{problem}. To resume your last saved room instead, use {saved_codes[0]}.",)
+            raise
+
+    async def _join_with_ticket(self, ticket: str, own_rooms: dict[Path, Summary]) -> Opened:
+        removed_from = []
+        for path, summary in own_rooms.items():
+            is_target = codes.key_of(ticket) in summary.keys
+            # Older summaries do not identify the room, so only opening it shows whether it is the right one.
+            may_be_target = not summary.identifies_room and summary.version <= self._game.version
+            if not is_target and not may_be_target:
+                continue
+            try:
+                return await self._open_saved(path, summary, ticket)
+            except NotAdmitted:
+                removed_from.append(path)
+            except BadTicket:
+                pass  # the ticket is for another room
+            except (StorageInUse, StorageCorrupt, StorageCopied):
+                if is_target:
+                    raise
+        opened = await self._open_new(ticket)
+        for path in removed_from:
+            opened.slot.update(own_rooms[path].keys)  # these codes would otherwise lead to a dead end
+            # The player may have been removed by another copy of the game, which lacks this one's moves.
+            with suppress(failover.FailoverError):
+                archive_storage(path, self._options.surroundings.entropy)
+                saved.delete(path)
+        return opened
+
+    async def _open_new(self, ticket: str | None) -> Opened:
+        """Join as a new player, or create a room if there is no ticket. A failure leaves no file behind."""
+        path = saved.new_path(self._game)
+        version = self._game.version
+        try:
+            async with AsyncExitStack() as attempt:
+                member = await open_room_member(
+                    attempt, self._options, self._link, path, ticket, create=ticket is None
+                )
+                # A host with failover 0.2.0 admits older games too; see `legacy.joining`.
+                room_version = member.status().version
+                if 0 < room_version < CHANGES_VERSION and room_version != version:
+                    await leave(member)
+                    raise NotAdmitted(version_refusal(room_version, version))
+                self._stack.push_async_exit(attempt.pop_all())
+        except BaseException as error:
+            saved.delete(path)
+            if refused_by := refused_game_version(error):
+                raise NotAdmitted(version_refusal(refused_by, version)) from error
+            raise
+        return Opened(member, self._new_slot(path, Summary(version, self._options.name), ticket))
+
+    async def _open_saved(self, path: Path, summary: Summary, ticket: str | None) -> Opened:
+        room = f"{summary.name}'s saved room {summary.code}".strip()
+        if summary.version > self._game.version:
+            raise failover.WrongVersion(
+                f"{room} was last played with version {summary.version} of the game, but this is version "
+                f"{self._game.version}. Update the game to resume it."
+            )
+        try:
+            check_saved(self._options.schema, path, ticket)
+            member = await open_room_member(self._stack, self._options, self._link, path, ticket)
+        except StorageInUse as error:
+            raise StorageInUse(
+                f"This room is already open on this computer, as {summary.name}. Switch to that game, or close "
+                "it first."
+            ) from error
+        except (StorageCorrupt, StorageCopied) as error:
+            problem = "is damaged" if isinstance(error, StorageCorrupt) else "is a copy or an old backup"
+            raise type(error)(f"{room} {problem}. To join as a new player, delete {path}") from error
+        saved.set_hidden(path, False)
+        return Opened(member, self._new_slot(path, summary, ticket))
+
+    def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
+        """Return the slot for a room, which records the code and the ticket that have led to it."""
+        summary = summary.with_keys(codes.key_of(self._options.code or ""), codes.key_of(ticket or ""))
+        return SaveSlot(path, summary, self._link, self._game.version)

@@ -1,0 +1,52 @@
+"""Decides whether a player who closes a room keeps the seat, and gives it up otherwise."""
+
+from __future__ import annotations
+
+import trio
+
+import failover
+from failover import Member
+from failover.rooms.player.link import Link
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.schema import Schema
+
+LEAVE_TIMEOUT_S = 3.0
+"""How long closing waits for the other players to confirm a departure."""
+LEAVE_RETRY_S = 0.1
+
+
+def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
+    """Return whether to ask the others for a departure.
+
+    A player who closes the room keeps the seat if there is something to resume: a running match, or a lobby that
+    holds the results of earlier ones. A screen stays for its guests, because they store nothing.
+    """
+    if link.misfit is not None:
+        return isinstance(link.misfit, failover.NotAdmitted)  # with other rules, the player could still return
+    latest = link.publisher.latest
+    if latest is None or link.connectivity.paused:
+        return False  # there is no host to ask
+    if wants_to_leave:
+        return True
+    room = latest.room
+    can_resume = room.phase == "playing" or (room.phase == "over" and schema.lobby is not None)
+    is_needed = any(each.id == link.id or each.is_guest for each in room.seat_holders(schema.game))
+    return not (can_resume and is_needed)
+
+
+async def leave(member: Member[RoomView]) -> bool:
+    """Try to leave the cluster. Return whether it is certain that no other player needs this member's storage."""
+    with trio.move_on_after(LEAVE_TIMEOUT_S):
+        while True:
+            try:
+                await member.leave()
+            except failover.Refused:  # this member is the only voter, so the others cannot resume without it
+                others = [each for each in member.members if each.id != member.id and not each.is_witness]
+                if not any(each.is_connected for each in others):
+                    return not others
+                await trio.sleep(LEAVE_RETRY_S)  # they are about to get a vote, or to leave as well
+            except failover.FailoverError:
+                return False
+            else:
+                return True
+    return False

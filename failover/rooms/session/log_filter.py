@@ -1,0 +1,49 @@
+"""Keeps warnings that are written for users of the low-level API off a player's terminal.
+
+A room reports what those warnings mean through its own events. They are still logged, at INFO. Members that do not
+belong to a room are not affected, even in the same event loop. To keep a warning, log it with `player_logger`.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from weakref import WeakSet
+
+import trio
+
+from failover.logs import is_for_players
+
+_room_tasks: WeakSet[trio.lowlevel.Task] = WeakSet()
+"""A context variable would not do, because a task that another thread requests does not inherit its nursery's."""
+
+
+def filter_below(task: trio.lowlevel.Task | None) -> None:
+    """Filter what a task and its descendants log from now on."""
+    assert task is not None
+    _room_tasks.add(task)
+    for name in ("failover", "failover.events", "failover.raft"):  # a logger's filters skip its children
+        logging.getLogger(name).addFilter(_filter)
+
+
+def _filter(record: logging.LogRecord) -> bool:
+    if record.levelno < logging.WARNING or not _is_in_room():
+        return True
+    if is_for_players(record):
+        return True
+    if record.exc_info:  # a bug, whose traceback must not be lost
+        record.msg = "unexpected error in the room"
+        record.args = ()
+        return True
+    record.levelno = logging.INFO
+    record.levelname = "INFO"
+    return logging.getLogger(record.name).isEnabledFor(logging.INFO)
+
+
+def _is_in_room() -> bool:
+    with suppress(RuntimeError):  # this thread is not running a trio task
+        task = trio.lowlevel.current_task()
+        while task not in _room_tasks and task.parent_nursery is not None:
+            task = task.parent_nursery.parent_task
+        return task in _room_tasks
+    return False

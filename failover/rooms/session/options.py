@@ -1,0 +1,79 @@
+"""What a program has asked for when it opens a room, and the member's options that follow from it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any
+
+import failover
+from failover.rooms import codes
+from failover.rooms.rules.schema import Schema
+from failover.rooms.saved import SavedRoom
+
+DIGEST_EVERY = 16
+BLOCKED_MAX_S = 30.0
+"""How long the rules may block the host. A migration rarely helps, because the next host runs the same code."""
+_GATEWAY_OPTIONS = ("guest_bind", "guest_port")
+
+
+@dataclass(frozen=True)
+class RoomOptions:
+    """The arguments of `open_room`."""
+
+    schema: Schema
+    target: str | SavedRoom | None
+    """A code or a ticket as it was typed, a saved room, or None for a new room."""
+    name: str
+    listed: bool
+    plays: bool
+    network: dict[str, Any]
+    """The remaining keyword arguments, for `open_member` and for the gateway."""
+
+    @property
+    def code(self) -> str | None:
+        """The code or ticket without the punctuation around it, or None if the target is something else."""
+        if isinstance(self.target, str):
+            return codes.cleaned(self.target)
+        return None
+
+    @cached_property
+    def surroundings(self) -> failover.Surroundings:
+        """The member's source of time and randomness."""
+        return self.network.get("surroundings") or failover.Surroundings()
+
+    def for_member(self) -> dict[str, Any]:
+        """Return the keyword arguments for `open_member`."""
+        options = {name: value for name, value in self.network.items() if name not in _GATEWAY_OPTIONS}
+        options["settings"] = room_settings(options.get("settings"))
+        return options
+
+    def for_lookup(self) -> dict[str, Any]:
+        """Return the keyword arguments for `ticket_by_code`."""
+        relay = self.network.get("relay")
+        if relay is None and self.network.get("transport") is not None:
+            relay = ""  # like `open_member`, ignore FAILOVER_RELAY if there is a custom transport
+        options = {"surroundings": self.surroundings, "relay": relay}
+        bind = self.network.get("bind", "::")
+        if ":" not in bind:  # codes are looked up over IPv4
+            options["bind"] = bind
+        return options
+
+
+def room_settings(settings: failover.Settings | None) -> failover.Settings:
+    """Return an author's settings, with a room's defaults for the options that have the library's defaults.
+
+    A room has few commands, so its members compare states often. The host also announces each commit at once,
+    instead of waiting for another command to carry the news, because a player is waiting to see the move.
+    """
+    default = failover.Settings()
+    settings = replace(settings or default, unreliable_across_hosts=True)
+    if settings.digest_every == default.digest_every:
+        settings = replace(settings, digest_every=DIGEST_EVERY)
+    if settings.serve_hang_s == default.serve_hang_s:
+        settings = replace(settings, serve_hang_s=BLOCKED_MAX_S)
+    if settings.timing.notice_s == default.timing.notice_s:
+        settings = replace(settings, timing=replace(settings.timing, notice_s=0.0))
+    if settings.survivor_continues is None and settings.timing.voters_kept == 1:
+        settings = replace(settings, survivor_continues=True)
+    return settings

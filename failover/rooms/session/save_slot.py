@@ -1,0 +1,67 @@
+"""The saved room that a session is using: its storage file and its summary."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+from typing import NoReturn
+
+from failover.node.runtime.trio_tools import ki_protected
+from failover.rooms import codes, saved
+from failover.rooms.player.link import Link
+from failover.rooms.saved import Summary
+
+
+@ki_protected
+class SaveSlot:
+    """Keeps a room's summary up to date, so that menus can list the room and its codes lead back to it."""
+
+    def __init__(self, path: Path, summary: Summary, link: Link, game_version: int) -> None:
+        self.path = path
+        self.summary = summary
+        """What was last written."""
+        self._link = link
+        self._game_version = game_version
+        self._is_deleted = False
+        # Write it at once, because the others may need this copy even if it never gets their state.
+        saved.write_summary(path, summary)
+
+    def update(self, more_keys: Iterable[str] = ()) -> None:
+        """Add what the link has learned to the summary. What it does not know yet stays as it was."""
+        if self._is_deleted:
+            return
+        invitation = self._link.invitation
+        summary = self.summary.with_keys(
+            *more_keys, codes.key_of(invitation.code), codes.key_of(invitation.ticket)
+        )
+        if invitation.code:
+            summary = replace(summary, code=invitation.code)
+        if latest := self._link.publisher.latest:
+            players = tuple(each.name for each in latest.room.players)
+            summary = replace(summary, version=self._game_version, players=players)
+        if summary != self.summary:
+            saved.write_summary(self.path, summary)
+            self.summary = summary
+
+    async def keep_updated(self) -> NoReturn:
+        """Call `update` when its inputs change. Most changes are moves, which must not pay for the summary."""
+        link = self._link
+        saved_inputs = None
+        while True:
+            latest = link.publisher.latest
+            players = latest.room.players if latest else None
+            inputs = link.invitation.code, link.invitation.ticket, players
+            if inputs != saved_inputs:
+                saved_inputs = inputs
+                self.update()
+            await link.notifier.changed.wait()
+
+    def hide(self) -> None:
+        """Remove the room from `saved_rooms`, but keep it for the other players."""
+        saved.set_hidden(self.path, True)
+
+    def delete(self) -> None:
+        """Delete the room, once its member is closed."""
+        saved.delete(self.path)
+        self._is_deleted = True

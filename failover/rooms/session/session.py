@@ -1,0 +1,259 @@
+"""Runs the member behind a room from opening to closing, and reopens it when needed."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from typing import TYPE_CHECKING, NoReturn
+
+import trio
+
+import failover
+from failover import Member, Superseded
+from failover.logs import player_logger
+from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.rooms.game import has_guests
+from failover.rooms.player.link import Link
+from failover.rooms.player.outbox import Call
+from failover.rooms.protocol.commands import ListRoom
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.session import departure, log_filter
+from failover.rooms.session.arrival import Arrival
+from failover.rooms.session.lockout import find_fresh_ticket
+from failover.rooms.session.members import open_room_member
+from failover.rooms.session.options import RoomOptions
+from failover.rooms.session.save_slot import SaveSlot
+
+if TYPE_CHECKING:
+    from failover.rooms.guests.server import GatewayServer
+
+log = player_logger()
+
+DISK_POLL_S = 1.0
+CLOSE_TIMEOUT_S = 3.0
+"""How long closing waits for pending calls."""
+INVITATION_WAIT_S = 2.0
+"""How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
+NEW_CODE_WAIT_S = 8.0
+"""The same limit for a room that may have to create its code, which first waits for the relay and the router."""
+
+
+class SessionState(enum.Enum):
+    """A player's standing in the cluster. It decides how an error is reported, and what closing keeps on disk."""
+
+    ARRIVING = enum.auto()
+    """No member has opened yet. An error is raised to the program, and a cancellation takes effect at once."""
+    JOINED = enum.auto()
+    """The session has a saved room, which closing keeps. An error closes the room with `RoomClosed`."""
+    LEFT = enum.auto()
+    """The others have confirmed the player's departure, so closing deletes the saved room."""
+    REMOVED = enum.auto()
+    """The member has learned that it is no longer in the cluster. The saved room is deleted too."""
+
+
+_CLOSING_REASONS = {
+    SessionState.LEFT: "You left the room.",
+    SessionState.REMOVED: "You were removed from the room.",
+}
+
+
+@ki_protected
+@asynccontextmanager
+async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
+    """Open a room, keep it running during the `async with` block, and then close it."""
+    async with open_unwrapping_nursery() as nursery:
+        session = Session(options, nursery)
+        try:
+            await session.connect()
+            was_removed = session.state is SessionState.REMOVED and session.link.publisher.latest is None
+            if was_removed and options.code is not None:
+                # The saved room has just learned that its player left or was kicked, so join as a new player.
+                session = Session(options, nursery)
+                try:
+                    await session.connect()
+                except failover.Unreachable as error:
+                    raise failover.NotAdmitted("You are no longer in this room. Ask for a new code.") from error
+            await session.wait_for_invitations()
+            if session.link.misfit is not None:
+                raise session.link.misfit
+            session.slot.update()
+            yield session
+        finally:
+            session.request_close(wants_to_leave=False)
+
+
+@ki_protected
+class Session:
+    """One stay of a player in a room. It runs in `nursery`, and uses one storage file."""
+
+    def __init__(self, options: RoomOptions, nursery: trio.Nursery) -> None:
+        schema = options.schema
+        if not options.plays and not schema.game.max_spectators and not has_guests(schema.game):
+            setting = schema.qualified("max_spectators")
+            raise failover.UsageError(f"plays=False needs a place for a spectator; set {setting}")
+        self._options = options
+        self._nursery = nursery
+        self._gateway = _new_gateway(options)
+        self.link = Link(schema, options.surroundings.clock, options.name, options.plays)
+        self.state = SessionState.ARRIVING
+        self.slot: SaveSlot
+        """The saved room, in every state but ARRIVING."""
+        self._close_requested = trio.Event()
+        self._wants_to_leave = False
+        self._stopped_by: BaseException | None = None
+        """The error in the latest `Stopped` event."""
+        self._fresh_ticket: str | None = None
+        """A ticket for the next reopening; see `lockout`."""
+        self._may_be_locked_out = True
+        """False once such a ticket has been found, because a second one would not help."""
+
+    def request_close(self, wants_to_leave: bool) -> None:
+        """Start closing the room. Any thread may call this."""
+        if wants_to_leave:
+            self._wants_to_leave = True
+        self.link.notifier.run_soon(self._close_requested.set)
+
+    async def connect(self) -> None:
+        """Open the member, and wait until the room is connected, paused or closed."""
+        link = self.link
+        await self._nursery.start(self._run)
+        await link.notifier.wait_until(lambda: link.publisher.latest or link.connectivity.paused)
+
+    async def wait_for_invitations(self) -> None:
+        """Wait briefly for the code and the guests' URL, because programs show them right after opening."""
+        link = self.link
+        with trio.move_on_after(NEW_CODE_WAIT_S if self._options.code is None else INVITATION_WAIT_S):
+            await link.notifier.wait_until(lambda: link.invitation.ticket or link.connectivity.paused)
+        if self._gateway is not None:
+            url = link.guest_url
+            with trio.move_on_after(INVITATION_WAIT_S):
+                await link.notifier.wait_until(lambda: url.text or url.has_failed or link.connectivity.paused)
+
+    async def _run(self, task_status: trio.TaskStatus[None]) -> None:
+        log_filter.filter_below(trio.lowlevel.current_task())
+        reason = "The room was closed."
+        try:
+            await self._run_members(task_status)
+            if not self._close_requested.is_set():
+                self.state = SessionState.REMOVED
+            reason = _CLOSING_REASONS.get(self.state, reason)
+        except Exception as error:
+            is_expected = isinstance(error, failover.FailoverError) or error is self._stopped_by
+            if self.state is SessionState.ARRIVING or not is_expected:
+                raise
+            cause = error.__cause__ if isinstance(error, failover.MachineFailed) else None
+            reason = f"The room was closed by an error: {cause or error}"
+            log.error("%s", reason, exc_info=cause)
+        finally:
+            self._settle_saved_room()
+            self.link.close(reason)
+
+    async def _run_members(self, task_status: trio.TaskStatus[None]) -> None:
+        """Run one member after another, until the room is closed or the player is no longer in it."""
+        scope = trio.CancelScope()
+
+        @asynccontextmanager
+        async def open_next() -> AsyncIterator[Member[RoomView]]:
+            async with AsyncExitStack() as stack:
+                if self.state is SessionState.ARRIVING:
+                    member = await self._arrive(stack)
+                    scope.shield = True  # a canceled block must still send its last moves and leave
+                    task_status.started()
+                else:
+                    member = await self._reopen(stack)
+                yield member
+
+        with scope:
+            await failover.run_member(open_next, self._serve, self._on_event)  # this reopens to rejoin
+            if self._fresh_ticket is not None and not self._close_requested.is_set():
+                await failover.run_member(open_next, self._serve, self._on_event)
+
+    async def _arrive(self, stack: AsyncExitStack) -> Member[RoomView]:
+        member, self.slot = await Arrival(stack, self._options, self.link).open()
+        self.state = SessionState.JOINED
+        if self._options.listed:
+            self.link.outbox.send(Call("list", ListRoom()))
+        return member
+
+    async def _reopen(self, stack: AsyncExitStack) -> Member[RoomView]:
+        ticket = self._fresh_ticket
+        self._fresh_ticket = None
+        return await open_room_member(stack, self._options, self.link, self.slot.path, ticket)
+
+    def _on_event(self, event: failover.Event) -> None:
+        self.link.on_event(event)
+        if isinstance(event, failover.Stopped):
+            self._stopped_by = event.error
+            if isinstance(event.error, Superseded):
+                self._nursery.start_soon(self.link.pause_unless_reopened)
+
+    async def _serve(self, member: Member[RoomView]) -> None:
+        """Run until the room is closed or must be reopened, or until `run_member` cancels this task."""
+        link = self.link
+        async with trio.open_nursery() as nursery:
+            if self._may_be_locked_out:
+                nursery.start_soon(self._reopen_if_locked_out, member, nursery.cancel_scope)
+            nursery.start_soon(self.slot.keep_updated)
+            nursery.start_soon(_report_disk_errors, member)
+            nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
+            nursery.start_soon(link.invitation.report_reach, member)
+            nursery.start_soon(link.connectivity.report_missing, member)
+            nursery.start_soon(self._run_link)
+            if self._gateway is not None:
+                nursery.start_soon(self._gateway.run, member, link)
+            await self._close_requested.wait()
+            with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
+                await self._depart(member)
+            nursery.cancel_scope.cancel()
+
+    async def _run_link(self) -> None:
+        await self.link.run()
+        if self.link.misfit is not None:
+            self.link.close(str(self.link.misfit))
+            self._close_requested.set()
+
+    async def _reopen_if_locked_out(self, member: Member[RoomView], serving: trio.CancelScope) -> None:
+        self._fresh_ticket = await find_fresh_ticket(member, self._options, self.link, self.slot)
+        if self._fresh_ticket is not None:
+            self._may_be_locked_out = False
+            serving.cancel()
+
+    async def _depart(self, member: Member[RoomView]) -> None:
+        """Give the pending calls some time to be answered, and then leave the cluster if the seat is not kept."""
+        link = self.link
+        with trio.move_on_after(CLOSE_TIMEOUT_S):
+            await link.notifier.wait_until(lambda: link.outbox.is_empty or link.connectivity.paused)
+        should_leave = departure.should_leave(self._options.schema, link, wants_to_leave=self._wants_to_leave)
+        if should_leave and await departure.leave(member):
+            self.state = SessionState.LEFT
+        else:  # even after an earlier departure, which a rejoin has undone
+            self.state = SessionState.JOINED
+
+    def _settle_saved_room(self) -> None:
+        match self.state:
+            case SessionState.LEFT | SessionState.REMOVED:
+                self.slot.delete()
+            case SessionState.JOINED:
+                if self._wants_to_leave:  # without a confirmation, the others may still need this copy
+                    self.slot.hide()
+                self.slot.update()
+
+
+def _new_gateway(options: RoomOptions) -> GatewayServer | None:
+    if not has_guests(options.schema.game):
+        return None
+    from failover.rooms.guests import server  # noqa: PLC0415  # other games must not import HTTP code
+
+    bind = options.network.get("guest_bind", options.network.get("bind", "::"))
+    return server.GatewayServer(options.schema, options.surroundings, bind, options.network.get("guest_port"))
+
+
+async def _report_disk_errors(member: Member[RoomView]) -> NoReturn:
+    reported = ""
+    while True:
+        await trio.sleep(DISK_POLL_S)
+        problem = member.status().storage_error
+        if problem and not reported:
+            log.warning("cannot save the room, so the game may stall until this is fixed: %s", problem)
+        reported = problem

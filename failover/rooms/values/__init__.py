@@ -1,0 +1,14 @@
+"""Checks a game's values against their annotations, and converts them to and from plain data.
+
+Nothing here knows about rooms, players or the network. `Converter` is the entry point.
+
+    shapes.py          parses type annotations
+    layouts.py         describes a type by names alone
+    labels.py          labels saved data with its layouts
+    bulk.py            fast paths for conversion.py
+    sharing.py         finds objects that appear twice in a value
+    adapting.py        reads data that was stored under an earlier annotation
+    conversion.py      Converter, and the CBOR encoding
+    layout_search.py   recovers the layout of a room that holds only its digest
+    encoder.py         encodes a large state without repeating the unchanged parts
+"""

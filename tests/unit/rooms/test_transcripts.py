@@ -1,0 +1,68 @@
+"""Recorded commands give the same bytes as in the released libraries. See `tests.tools.room_transcripts`."""
+
+import json
+
+import pytest
+
+from failover import Context, Epoch
+from failover.rooms.game import RoomRandom
+from failover.rooms.host.referee import Referee
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.changes import encode_change, encode_room
+from failover.rooms.protocol.commands import encode_command, parse_command_untrusted
+from failover.rooms.protocol.play import record_of
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.schema import schema_of
+from tests.support.paths import RELEASED_DATA
+from tests.tools.room_transcripts import games
+from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
+
+
+def transcripts(protocol, *releases):
+    cases = []
+    for release in releases:
+        lines = (RELEASED_DATA / f"transcripts-{release}.jsonl").read_text("utf-8").splitlines()
+        for transcript in map(json.loads, lines):
+            if transcript["protocol"] == protocol:
+                cases.append(pytest.param(transcript, id=f"{release}-{transcript['seed']}"))
+    return cases
+
+
+def steps_of(transcript):
+    """Yield each step, with its command's bytes and the context in which it was recorded."""
+    epoch = Epoch(bytes(16), transcript["seed"])
+    for index, step in enumerate(map(Step._make, transcript["steps"]), 1):
+        sender = step.sender and step.sender.encode()
+        yield step, bytes.fromhex(step.command), Context(index, epoch, sender, index * STEP_S, 1)
+
+
+def ignore_bug(name, error):
+    pass
+
+
+@pytest.mark.parametrize("transcript", transcripts(1, "b3402e4a", "454c94c2"))
+def test_protocol_1_gives_the_released_replies_and_snapshots(transcript):
+    machine = RoomMachine(schema_of(getattr(games, transcript["game"])), ignore_bug)
+    for step, data, context in steps_of(transcript):
+        reply = machine.apply(data, context)
+        assert fingerprint(reply) == step.reply, (context, parse_command_untrusted(data), reply)
+        assert fingerprint(*machine.snapshot()) == step.result, (context, parse_command_untrusted(data))
+
+
+@pytest.mark.parametrize("transcript", transcripts(3, "454c94c2"))
+def test_protocol_3_gives_the_released_commands_replies_and_log_entries(transcript):
+    referee = Referee(schema_of(getattr(games, transcript["game"])), ignore_bug)
+    room = RoomState(version=1)
+    for step, data, context in steps_of(transcript):
+        command = parse_command_untrusted(data)
+        assert encode_command(command) == data
+
+        before = room
+        random = RoomRandom(context.epoch, context.index)
+        room, answer = referee.run(before, command, context.sender, context.time, random)
+        reply = answer.encode()
+        assert fingerprint(reply) == step.reply, (context, command, answer)
+
+        moves = record_of(command, answer)
+        entries = encode_change(before.revision, encode_room(before), encode_room(room), reply, moves)
+        assert fingerprint(*entries) == step.result, (context, command)
