@@ -141,10 +141,10 @@ def unarchived(game: type[Game[Any]], room: SavedRoom) -> Path:
     return path
 
 
-def all_rooms(game: type[Game[Any]]) -> list[tuple[float, Path, Summary]]:
+def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[float, Path, Summary]]:
     """Return the last use, path and summary of each room, newest first, including hidden and newer ones."""
     rooms = []
-    for path in _folder(game).glob("*.db"):
+    for path in _folder(game, root).glob("*.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
             if (summary := read_summary(path)) is not None:
                 rooms.append((_used_at(path), path, summary))
@@ -161,9 +161,9 @@ def read_summary(path: Path) -> Summary | None:
     return None
 
 
-def new_path(game: type[Game[Any]]) -> Path:
+def new_path(game: type[Game[Any]], root: Path | None = None) -> Path:
     """Return the path for a new room's storage file, and hide or delete the game's expired rooms."""
-    folder = _folder(game)
+    folder = _folder(game, root)
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
@@ -242,8 +242,9 @@ def _used_at(path: Path) -> float:
     return max(file.stat().st_mtime for file in _files(path))
 
 
-def _folder(game: type[Game[Any]]) -> Path:
-    root = os.environ.get(FOLDER_VARIABLE) or platformdirs.user_data_path("failover-rooms", appauthor=False)
+def _folder(game: type[Game[Any]], root: str | Path | None = None) -> Path:
+    if root is None:
+        root = os.environ.get(FOLDER_VARIABLE) or platformdirs.user_data_path("failover-rooms", appauthor=False)
     # The hash separates ids that differ only in case or in characters that file names cannot contain.
     readable = re.sub(r"[^a-z0-9]+", "-", game.id.lower())[:48]
     return Path(root) / f"{readable}-{hashlib.sha256(game.id.encode()).hexdigest()[:8]}"

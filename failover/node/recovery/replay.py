@@ -10,14 +10,17 @@ from failover.net.tickets import Ticket
 from failover.node.bootstrap.startup import open_storage
 from failover.state.replica import Replica
 from failover.state.state_machine import StateMachine
+from failover.storage.contract import Storage
 
 
-def replay_storage(machine: StateMachine, path: str | os.PathLike[str], ticket: str | None = None) -> int | None:
+def replay_storage(
+    machine: StateMachine, source: Storage | str | os.PathLike[str], ticket: str | None = None
+) -> int | None:
     """Apply the stored snapshot and log to `machine`, including any entries that were never committed.
 
     Returns the cluster's version, or None if the storage is empty or belongs to another cluster than `ticket`.
     """
-    with closing(open_storage(path)) as storage:
+    with closing(open_storage(source)) as storage:
         identity = storage.identity()
         if identity is None or (ticket is not None and Ticket.parse(ticket).cluster != identity.cluster):
             return None

@@ -28,6 +28,7 @@ from failover.rooms.protocol import answers, commands
 from failover.rooms.protocol.answers import WRONG_CODE, LastCall, Outcome
 from failover.rooms.protocol.commands import Caller, Command
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch, decode_untrusted
 
@@ -61,14 +62,20 @@ class Gateway:
     """Answers the guests' requests on one member."""
 
     def __init__(
-        self, schema: Schema, pages: Pages, member: Member[RoomView], link: Link, unix_time: Callable[[], float]
+        self,
+        schema: Schema,
+        pages: Pages,
+        member: Member[RoomView],
+        link: Link,
+        unix_time: Callable[[], float],
+        on_bug: OnBug,
     ) -> None:
         self._schema = schema
         self._pages = pages
         self._member = member
         self._link = link
         self._unix_time = unix_time
-        self._reporter = report.Reporter(schema)
+        self._reporter = report.Reporter(schema, on_bug)
         self._reporting = trio.StrictFIFOLock()
         """Lets the member's own tasks run between one guest's view and the next."""
         self._in_flight = trio.CapacityLimiter(REQUESTS_MAX)

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from typing import Any
 
 from failover import MalformedBytes
-from failover.logs import player_logger
 from failover.rooms.failures import is_interruption
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
@@ -16,18 +15,18 @@ from failover.rooms.protocol.answers import bug_reason, public_reason
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.actions import Input, Offer, lobby_offers, match_offers
+from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.saved_types import saved_types
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch, encode
 
-log = player_logger()
-
 
 class Reporter:
     """Reports a room's state to guests. It caches the reports of the latest state."""
 
-    def __init__(self, schema: Schema) -> None:
+    def __init__(self, schema: Schema, on_bug: OnBug) -> None:
+        self._on_bug = on_bug
         self._schema = schema
         self._game = schema.game
         self.title = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(schema.game).__name__)
@@ -93,7 +92,7 @@ class Reporter:
         }
 
     def _guarded(self, name: str, source: Callable[[], object], problems: list[str] | None = None) -> object:
-        """Return the result of `source`. If it fails, log that once, and let the rest of the report go out."""
+        """Return the result of `source`. If it fails, report that once, and let the rest of the report go out."""
         try:
             return source()
         except BaseException as error:
@@ -103,7 +102,7 @@ class Reporter:
                 problems.append(bug_reason(name, type(error).__name__))
             if name not in self._failed:
                 self._failed.add(name)
-                log.exception("cannot send %s to a guest", name)
+                self._on_bug(name, error)
             return None
 
     def _actions(self, room: RoomState, guest: Player) -> list[dict[str, Any]]:

@@ -66,18 +66,28 @@ class GatewayServer:
         if not member.state.is_current:
             log.warning("phones cannot join until every player has opened this room with the newer library")
             await _wait_until_current(member)
-        listeners = await self._listen(member, link)
-        gateway = Gateway(self._schema, self._pages, member, link, self._surroundings.unix_time)
+        gateway = Gateway(self._schema, self._pages, member, link, self._surroundings.unix_time, self._on_bug)
+        async with trio.open_nursery() as nursery:
+            port = await nursery.start(self._serve_http, member, link, gateway)
+            nursery.start_soon(_report_guests, member, gateway)
+            nursery.start_soon(self._print_url, link.guest_url)
+            with suppress(Closed, OutcomeUnknown):
+                await self._announce(member, link, port)
+            nursery.cancel_scope.cancel()
+
+    def _on_bug(self, name: str, error: BaseException) -> None:
+        log.error("cannot send %s to a guest", name, exc_info=error)
+
+    async def _serve_http(
+        self, member: Member[RoomView], link: Link, gateway: Gateway, task_status: trio.TaskStatus[int]
+    ) -> None:
+        """Pass requests to the gateway. The task has started once it can report the number of its port."""
         site = Site(gateway.respond, timeout_s=TIMEOUT_S)
         limiter = ConnectionLimiter(site, CONNECTIONS_MAX, ADDRESS_CONNECTIONS_MAX)
+        listeners = await self._listen(member, link)
         try:
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(trio.serve_listeners, limiter.serve, listeners)
-                nursery.start_soon(_report_guests, member, gateway)
-                nursery.start_soon(self._print_url, link.guest_url)
-                with suppress(Closed, OutcomeUnknown):
-                    await self._announce(member, link, listeners[0].socket.getsockname()[1])
-                nursery.cancel_scope.cancel()
+            task_status.started(listeners[0].socket.getsockname()[1])
+            await trio.serve_listeners(limiter.serve, listeners)
         finally:
             for listener in listeners:
                 listener.socket.close()

@@ -34,7 +34,6 @@ STACK_RESERVE = 100
 
 InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
 """Calls a function without blocking the room, and returns its result."""
-in_thread: InThread = partial(trio.to_thread.run_sync, abandon_on_cancel=True)
 _T = TypeVar("_T")
 
 

@@ -149,11 +149,12 @@ class Link:
         if waiting.cancelled_caught and self._run == run:
             self.connectivity.on_slow_rejoin()
 
-    def close(self, reason: str) -> None:
-        """Fail the pending calls, and emit `RoomClosed`. Only the first reason counts."""
+    def close(self, reason: str) -> list[str]:
+        """Emit `RoomClosed` unless that has been done, and fail the pending calls. Return their names."""
         self.notifier.close(reason)
-        self.outbox.fail_all()
+        unsent = self.outbox.fail_all()
         self.notifier.notify()
+        return unsent
 
     async def _enter(self) -> bool:
         """Ask to enter the room, and return whether this player is in it. See `Proposer.answer`."""

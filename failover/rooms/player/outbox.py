@@ -14,7 +14,6 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 from failover import Closed, Member, OutcomeUnknown
-from failover.logs import player_logger
 from failover.rooms.events import MoveRejected
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
@@ -26,8 +25,6 @@ from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import PAYLOAD_MAX
 from failover.rooms.values.conversion import Mismatch
-
-log = player_logger()
 
 PENDING_MAX = 256
 """How many calls may wait to be sent. Further calls are rejected."""
@@ -84,16 +81,14 @@ class Outbox:
         else:
             notifier.run_soon(notifier.changed.notify)
 
-    def fail_all(self) -> None:
-        """Fail the waiting calls, once the notifier is closed."""
+    def fail_all(self) -> list[str]:
+        """Fail the waiting calls once the notifier is closed, and return their names."""
         with self._calls_lock:
             calls = self._calls
             self._calls = deque()
-        if calls:
-            names = ", ".join(each.name for each in calls)
-            log.warning("the room was closed before these could be sent: %s", names)
         for call in calls:
             _fail_unsent(call)
+        return [each.name for each in calls]
 
     def on_play_discarded(self, run: int) -> None:
         """Reject the calls that the player chose while looking at this run or an earlier one."""

@@ -68,11 +68,14 @@ def lobby_offers(schema: Schema, room: RoomState) -> list[Offer]:
 def random_call(offers: Sequence[Offer], random: _Chooser) -> tuple[Callable[..., Any], dict[str, Any]]:
     """Return the method and the arguments of a random offer, with a random value for each input."""
     offer = random.choice(offers)
-    fallbacks: dict[str, Sequence[Any]] = {"text": _RANDOM_WORDS, "boolean": (False, True)}
-    values = {
-        each.name: random.choice(each.values or fallbacks.get(each.kind, _RANDOM_NUMBERS)) for each in offer.inputs
-    }
+    values = {each.name: random_value(each.kind, each.values, random) for each in offer.inputs}
     return offer.method, offer.arguments | values
+
+
+def random_value(kind: str, values: Sequence[Any], random: _Chooser) -> Any:
+    """Return a random value for an `Input` with these fields."""
+    fallbacks: dict[str, Sequence[Any]] = {"text": _RANDOM_WORDS, "boolean": (False, True)}
+    return random.choice(values or fallbacks.get(kind, _RANDOM_NUMBERS))
 
 
 def _all_offers(schema: Schema, is_wanted: Callable[[Method], bool]) -> list[Offer]:

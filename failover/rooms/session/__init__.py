@@ -2,6 +2,7 @@
 
 `open_session` is the entry point.
 
+    runtime.py      the files, threads and ports that `simulate` replaces
     options.py       what the program has asked for
     log_filter.py    keeps the low-level API's warnings off a player's terminal
     members.py       assembles a member from the state machine and the server function

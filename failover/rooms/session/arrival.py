@@ -62,7 +62,7 @@ class Arrival:
     async def _join(self, code: str) -> Opened:
         own_rooms = {
             path: summary
-            for _, path, summary in saved.all_rooms(self._game)
+            for _, path, summary in saved.all_rooms(self._game, self._options.runtime.rooms_folder)
             if codes.is_same_name(summary.name, self._options.name)
         }
         key = codes.key_of(code)
@@ -114,7 +114,7 @@ class Arrival:
 
     async def _open_new(self, ticket: str | None) -> Opened:
         """Join as a new player, or create a room if there is no ticket. A failure leaves no file behind."""
-        path = saved.new_path(self._game)
+        path = saved.new_path(self._game, self._options.runtime.rooms_folder)
         version = self._game.version
         try:
             async with AsyncExitStack() as attempt:
@@ -142,7 +142,7 @@ class Arrival:
                 f"{self._game.version}. Update the game to resume it."
             )
         try:
-            check_saved(self._options.schema, path, ticket)
+            check_saved(self._options.schema, path, ticket, self._options.runtime.storage_at(path))
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
             raise StorageInUse(

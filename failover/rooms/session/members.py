@@ -2,22 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
 
-import failover
-from failover import Host, Member, WrongVersion
-from failover.rooms.host.bots import InThread, in_thread
+from failover import Host, Member
 from failover.rooms.host.proposer import CommandRunner, Proposer
 from failover.rooms.host.server import serve
 from failover.rooms.legacy.proposer import LegacyProposer, needs_legacy_proposer
-from failover.rooms.machine import RoomMachine
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.view import RoomView
-from failover.rooms.rules.calls import OnBug, log_bug
-from failover.rooms.rules.schema import Schema
 from failover.rooms.session.options import RoomOptions
 
 
@@ -31,12 +25,12 @@ async def open_room_member(
     create: bool = False,
 ) -> Member[RoomView]:
     """Open a member on a storage file, and attach it to the link. It stays open until `stack` is closed."""
-    opening = failover.open_member(
-        RoomMachine(options.schema),
-        storage=path,
+    opening = options.runtime.open_member(
+        options.schema,
+        path,
         ticket=ticket,
         create=create,
-        serve=partial(serve_room, options.schema, link.on_misfit),
+        serve=partial(_serve_room, options, link),
         name=options.name,
         **options.for_member(),
     )
@@ -45,16 +39,11 @@ async def open_room_member(
     return member
 
 
-async def serve_room(
-    schema: Schema,
-    on_misfit: Callable[[WrongVersion], None],
-    host: Host[RoomView],
-    on_bug: OnBug = log_bug,
-    call: InThread = in_thread,
-) -> None:
+async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) -> None:
     """Host a room under the protocol that its members have agreed on."""
-    proposer = Proposer(schema, host, on_bug)
+    runtime = options.runtime
+    proposer = Proposer(options.schema, host, runtime.on_bug)
     runner: CommandRunner = proposer
     if needs_legacy_proposer(host):
         runner = LegacyProposer(host, proposer)
-    await serve(schema, host, runner, on_misfit, on_bug, call)
+    await serve(options.schema, host, runner, link.on_misfit, runtime.on_bug, runtime.run_in_thread)

@@ -10,6 +10,7 @@ import failover
 from failover.rooms import codes
 from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import SavedRoom
+from failover.rooms.session.runtime import Runtime
 
 DIGEST_EVERY = 16
 BLOCKED_MAX_S = 30.0
@@ -29,6 +30,7 @@ class RoomOptions:
     plays: bool
     network: dict[str, Any]
     """The remaining keyword arguments, for `open_member` and for the gateway."""
+    runtime: Runtime = Runtime()
 
     @property
     def code(self) -> str | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from failover import StorageFailed, WrongVersion
+from failover import Storage, StorageFailed, WrongVersion
 from failover.logs import player_logger
 from failover.node.recovery.replay import replay_storage
 from failover.rooms import saved
@@ -17,11 +17,13 @@ from failover.rooms.rules.schema import Schema
 log = player_logger()
 
 
-def check_saved(schema: Schema, path: Path, ticket: str | None = None) -> None:
+def check_saved(
+    schema: Schema, path: Path, ticket: str | None = None, storage: Storage | Path | None = None
+) -> None:
     """Raise WrongVersion if the rules cannot continue a saved room. A room that the ticket is not for passes."""
     machine = RoomMachine(schema, on_bug=lambda name, error: None)
     machine.oldest_version = 1
-    version = replay_storage(machine, path, ticket) if path.exists() else None
+    version = replay_storage(machine, storage or path, ticket) if path.exists() else None
     if version is None:
         return
     is_replayed = machine.room.is_legacy and (version < CHANGES_VERSION or machine.room.match > 0)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import logging
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import TYPE_CHECKING, NoReturn
@@ -11,7 +12,6 @@ import trio
 
 import failover
 from failover import Member, Superseded
-from failover.logs import player_logger
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms.game import has_guests
 from failover.rooms.player.link import Link
@@ -23,12 +23,11 @@ from failover.rooms.session.arrival import Arrival
 from failover.rooms.session.lockout import find_fresh_ticket
 from failover.rooms.session.members import open_room_member
 from failover.rooms.session.options import RoomOptions
+from failover.rooms.session.runtime import Runtime
 from failover.rooms.session.save_slot import SaveSlot
 
 if TYPE_CHECKING:
     from failover.rooms.guests.server import GatewayServer
-
-log = player_logger()
 
 DISK_POLL_S = 1.0
 CLOSE_TIMEOUT_S = 3.0
@@ -144,10 +143,10 @@ class Session:
                 raise
             cause = error.__cause__ if isinstance(error, failover.MachineFailed) else None
             reason = f"The room was closed by an error: {cause or error}"
-            log.error("%s", reason, exc_info=cause)
+            self._options.runtime.log_problem(logging.ERROR, reason, cause)
         finally:
             self._settle_saved_room()
-            self.link.close(reason)
+            self._close_link(reason)
 
     async def _run_members(self, task_status: trio.TaskStatus[None]) -> None:
         """Run one member after another, until the room is closed or the player is no longer in it."""
@@ -195,7 +194,7 @@ class Session:
             if self._may_be_locked_out:
                 nursery.start_soon(self._reopen_if_locked_out, member, nursery.cancel_scope)
             nursery.start_soon(self.slot.keep_updated)
-            nursery.start_soon(_report_disk_errors, member)
+            nursery.start_soon(_report_disk_errors, member, self._options.runtime)
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
             nursery.start_soon(link.invitation.report_reach, member)
             nursery.start_soon(link.connectivity.report_missing, member)
@@ -210,7 +209,7 @@ class Session:
     async def _run_link(self) -> None:
         await self.link.run()
         if self.link.misfit is not None:
-            self.link.close(str(self.link.misfit))
+            self._close_link(str(self.link.misfit))
             self._close_requested.set()
 
     async def _reopen_if_locked_out(self, member: Member[RoomView], serving: trio.CancelScope) -> None:
@@ -230,6 +229,11 @@ class Session:
         else:  # even after an earlier departure, which a rejoin has undone
             self.state = SessionState.JOINED
 
+    def _close_link(self, reason: str) -> None:
+        if unsent := self.link.close(reason):
+            message = f"the room was closed before these could be sent: {', '.join(unsent)}"
+            self._options.runtime.log_problem(logging.WARNING, message)
+
     def _settle_saved_room(self) -> None:
         match self.state:
             case SessionState.LEFT | SessionState.REMOVED:
@@ -243,17 +247,17 @@ class Session:
 def _new_gateway(options: RoomOptions) -> GatewayServer | None:
     if not has_guests(options.schema.game):
         return None
-    from failover.rooms.guests import server  # noqa: PLC0415  # other games must not import HTTP code
-
     bind = options.network.get("guest_bind", options.network.get("bind", "::"))
-    return server.GatewayServer(options.schema, options.surroundings, bind, options.network.get("guest_port"))
+    port = options.network.get("guest_port")
+    return options.runtime.new_gateway(options.schema, options.surroundings, bind, port)
 
 
-async def _report_disk_errors(member: Member[RoomView]) -> NoReturn:
+async def _report_disk_errors(member: Member[RoomView], runtime: Runtime) -> NoReturn:
     reported = ""
     while True:
         await trio.sleep(DISK_POLL_S)
         problem = member.status().storage_error
         if problem and not reported:
-            log.warning("cannot save the room, so the game may stall until this is fixed: %s", problem)
+            message = f"cannot save the room, so the game may stall until this is fixed: {problem}"
+            runtime.log_problem(logging.WARNING, message)
         reported = problem

@@ -48,6 +48,8 @@ class SimulatedCluster(World):
         super().__init__(seed, program, link=link, clock_rates=clock_rates, trace=trace)
         self.computers: list[Computer] = []
         self.observer = Observer(self, self.computers, digest_every)
+        self.new_player: Callable[[int, bool, tuple[float, float] | None], Computer] | None = None
+        """If set, creates each computer but the witness, given its number, `has_file` and `disk_s`."""
         self._stack = ExitStack()
         self._directory: Path | None = None
 
@@ -69,19 +71,27 @@ class SimulatedCluster(World):
         is_witness: bool = False,
     ) -> Computer:
         """Add a computer with an empty disk, for a regular member or a witness. No process is started yet."""
-        number, directory, program = len(self.computers), None, self.program
-        if has_file:
-            if self._directory is None:
-                self._directory = Path(self._stack.enter_context(tempfile.TemporaryDirectory()))
-            directory = self._directory / str(number)
-            directory.mkdir()
-        if is_witness:
-            program = replace(program, machine=WitnessMachine, serve=None, play=None)
-        computer = Computer(
-            self, self.observer, number=number, program=program, directory=directory, disk_s=disk_s
-        )
+        number = len(self.computers)
+        if self.new_player is not None and not is_witness:
+            computer = self.new_player(number, has_file, disk_s)
+        else:
+            directory = self.new_directory(number) if has_file else None
+            program = self.program
+            if is_witness:
+                program = replace(program, machine=WitnessMachine, serve=None, play=None)
+            computer = Computer(
+                self, self.observer, number=number, program=program, directory=directory, disk_s=disk_s
+            )
         self.computers.append(computer)
         return computer
+
+    def new_directory(self, number: int) -> Path:
+        """Create a real directory for a computer. It is deleted when the simulation ends."""
+        if self._directory is None:
+            self._directory = Path(self._stack.enter_context(tempfile.TemporaryDirectory()))
+        directory = self._directory / str(number)
+        directory.mkdir()
+        return directory
 
     def create_cluster(self) -> None:
         """Create the cluster on the first computer and wait until it has a host."""

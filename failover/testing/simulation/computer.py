@@ -107,11 +107,20 @@ class Computer:
     def __repr__(self) -> str:
         return self.name
 
+    @property
+    def can_start(self) -> bool:
+        """True if no process exists, and the member is still in the cluster."""
+        return self.process is None and not self.is_gone
+
+    def new_process(self) -> MemberProcess:
+        """Create the process that runs this computer's program."""
+        return MemberProcess(self)
+
     def start(self) -> MemberProcess:
         """Start a new process on this computer and return it."""
         assert self.process is None
         self.lives += 1
-        self.process = MemberProcess(self)
+        self.process = self.new_process()
         self.world.trace(
             f"{self} starts its process number {self.lives}, whose clock runs at {self.process.clock.rate:g} "
             "times normal speed"
@@ -120,7 +129,7 @@ class Computer:
 
     def restart(self) -> None:
         """Start a process unless one already exists or the member is no longer in the cluster."""
-        if self.process is None and not self.is_gone:
+        if self.can_start:
             self.start()
 
     def crash(self, *, silently: bool = False) -> None:
@@ -186,6 +195,8 @@ class Computer:
 class MemberProcess(Process):
     """A simulated process that runs a real member and the application's `play` function."""
 
+    expected_errors: tuple[type[Exception], ...] = EXPECTED_ERRORS
+
     def __init__(self, computer: Computer) -> None:
         self.computer = computer
         self.machine = computer.program.machine()
@@ -194,7 +205,7 @@ class MemberProcess(Process):
         """The member's internal components, or None until they have been constructed."""
         self.has_watchdog = computer.program.settings.exit_notice
         self.sends_exit_notice = False
-        self._exit_secret = sha256(f"{computer.name}, life {computer.lives}".encode()).digest()
+        self._exit_secret = b""
         self.late_answers = LateAnswers(computer.world)
         self._closing: trio.Event | None = None
         self._scope = trio.CancelScope()
@@ -203,10 +214,11 @@ class MemberProcess(Process):
     def __repr__(self) -> str:
         return self.computer.name
 
-    async def main(self) -> None:
-        """Open the member and run the `play` function until the member is closed or stops."""
-        computer, program, rng = self.computer, self.computer.program, self.world.rng
-        surroundings = Surroundings(
+    def surroundings(self) -> Surroundings:
+        """Return the simulated environment for a member in this process."""
+        computer = self.computer
+        rng = self.world.rng
+        return Surroundings(
             clock=self.read_clock,
             unix_time=self._read_wall_clock,
             rng=rng.random,
@@ -218,6 +230,11 @@ class MemberProcess(Process):
             on_start=self._on_start,
             freeze_gc=False,
         )
+
+    async def main(self) -> None:
+        """Open the member and run the `play` function until the member is closed or stops."""
+        computer = self.computer
+        program = computer.program
         with self._scope:
             async with open_member(
                 self.machine,
@@ -229,7 +246,7 @@ class MemberProcess(Process):
                 settings=program.settings,
                 transport=self.socket,
                 addresses=computer.advertised_addresses,
-                surroundings=surroundings,
+                surroundings=self.surroundings(),
             ) as member:
                 self.member = member
                 computer.has_opened = True
@@ -263,6 +280,7 @@ class MemberProcess(Process):
 
     def _on_start(self, node: Components) -> None:
         self.node, self.computer.member = node, node.context.me
+        self._exit_secret = sha256(f"{self.computer.name}, life {self.computer.lives}".encode()).digest()
         if self.has_watchdog:
             core_of(node).set_exit_commitment(sha256(self._exit_secret).digest())
         self.late_answers.attach(self, node)
@@ -296,7 +314,7 @@ class MemberProcess(Process):
         """
         if self.node is not None:
             error = self.node.lifecycle.error
-            if error is not None and not isinstance(error, EXPECTED_ERRORS):
+            if error is not None and not isinstance(error, self.expected_errors):
                 raise Violation(f"{self} stopped with {type(error).__name__}: {error}") from error
             self.computer.watcher.stepped(self)
 

@@ -92,6 +92,16 @@ class Observer:
         self._seen: dict[MemberProcess, tuple[object, ...]] = {}
         self._steps = 0
 
+    @property
+    def tenures(self) -> int:
+        """How often a member has become the host."""
+        return self.one_host_session.tenures
+
+    @property
+    def committed(self) -> int:
+        """How many log entries have been committed."""
+        return len(self.one_history.committed)
+
     # --- process start and exit ---
 
     def begins(self, process: MemberProcess, node: Components) -> None:

@@ -77,13 +77,17 @@ class Process:
         self.socket.arrived = self._datagram_arrived
         self.socket.before_send = self._before_send
         self.socket.around_receive = self.pause_if_planned
-        self._disk, self._disk_s = disk, disk_s
+        self._disk_s = disk_s
         self._writer: SimulatedWriter | None = None
+        self._mount(disk)
+        self._run = SteppedRun(self.main, self.clock.trio_now)
+        world.time.after(0.0, self.step)
+
+    def _mount(self, disk: SimulatedDisk) -> None:
+        self._disk = disk
         self.mounted = disk.mount()
         self.mounted.before_call = self.pause_if_planned
         self.mounted.before_write = self._count_down_to_crash
-        self._run = SteppedRun(self.main, self.clock.trio_now)
-        world.time.after(0.0, self.step)
 
     # --- hooks for subclasses ---
 

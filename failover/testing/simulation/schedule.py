@@ -112,7 +112,7 @@ class FaultSchedule:
             self._later(self._rng.choice((0.0, 0.05, 0.5, 5.0)), lambda: self._start(computer))
 
     def _start(self, computer: Computer) -> None:
-        if computer.process is None and not computer.is_gone and self._world.time.now < self._ends:
+        if computer.can_start and self._world.time.now < self._ends:
             computer.start()
             self._world.happened["restarted"] += 1
 

@@ -7,9 +7,7 @@ import traceback
 import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable
-from contextlib import nullcontext
 from dataclasses import dataclass, field
-from functools import partial
 from inspect import iscoroutinefunction
 from pathlib import Path
 from random import Random
@@ -25,7 +23,8 @@ from failover.testing.checkers import Violation
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.faults import FaultKind, Faults
 from failover.testing.simulation.replay_code import replay_code
-from failover.testing.simulation.rooms import SimulatedRoom
+from failover.testing.simulation.rooms.party import Scenario
+from failover.testing.simulation.rooms.trial import RoomTrial, SplitTrial
 from failover.testing.simulation.trial import FAULT_PHASE_S, ClusterTrial, TrialResult
 from failover.testing.simulation.world import Play, Program
 
@@ -81,6 +80,8 @@ def simulate(
     lobby: Callable[[Room[Any], Random], None] | None = None,
     check: Callable[[Any], None] | None = None,
     members: int = 3,
+    guests: int = 0,
+    splits: bool = False,
     witness: bool = False,
     seeds: Iterable[int] = range(10),
     seconds: float = FAULT_PHASE_S,
@@ -99,10 +100,10 @@ def simulate(
     After the fault phase, all faults are removed from a quorum of the members. These healthy members must elect a
     host within a simulated minute, and then reach the same state within another minute.
 
-    To test a game that is written with `failover.rooms`, pass its `Game` class. The simulated players then get
-    ready for every match, and an exception in the game's code fails the run. In that case, `play` is a plain
-    function. It is called a few times per second during a match, with the player's `Room` and a `random.Random`.
-    Without it, the players make random moves from `Game.actions`.
+    To test a game that is written with `failover.rooms`, pass its `Game` class. The simulated players then create,
+    join, close and resume the room as real ones do, and get ready for every match. An exception in the game's code
+    fails the run. In that case, `play` is a plain function. It is called a few times per second during a match,
+    with the player's `Room` and a `random.Random`. Without it, the players make random moves from `Game.actions`.
     `check` receives the state of the latest match, if one has started. To check the lobby, read `room.lobby` in
     `play` or `lobby`. `members` is adjusted to the game's limits.
 
@@ -125,6 +126,10 @@ def simulate(
         check: Called with the state machine of each healthy member at the end of a run. It should raise an
             exception if the state is wrong.
         members: The initial number of members.
+        guests: For a `Game` with guests, the number of phones. They tap random buttons of the built-in page, go
+            dark, and lose connections. Members for which no seat is left become shared screens.
+        splits: For a `Game`, whether paused players also call `Room.continue_alone`, and later `Room.rejoin`. The
+            run then checks that they can end every pause and split, and that no move is lost without consent.
         witness: Whether to add a witness to the members (see `failover.open_witness`).
         seeds: The seeds to simulate, one run each.
         seconds: Length of each run's fault phase, in virtual seconds.
@@ -144,30 +149,46 @@ def simulate(
         >>> import failover.testing
         >>> report = failover.testing.simulate(Board, serve=serve, play=play, seeds=range(20))  # doctest: +SKIP
     """
-    room = None
+    scenario = None
     if isinstance(machine, type) and issubclass(machine, Game):
         if serve is not None or iscoroutinefunction(play) or iscoroutinefunction(lobby):
             raise UsageError(
                 "to simulate a Game, omit `serve`, and make `play` and `lobby` plain functions, without async"
             )
-        room = SimulatedRoom(machine, cast(Any, play), members, lobby)
-        program, members = room.program(settings or Settings()), room.members
-    elif lobby is not None:
-        raise UsageError("`lobby` works only with a Game")
-    else:
-        program = Program(
-            machine=cast(Any, machine), serve=serve, play=cast(Play | None, play), settings=settings or Settings()
+        if splits and witness:
+            raise UsageError("`splits` cannot be combined with `witness`; simulate them in separate calls")
+        scenario = Scenario(
+            machine, play=cast(Any, play), lobby=lobby, members=members, guests=guests, splits=splits
         )
-    check_machine = check if room is None else partial(room.check, check)
+        members = scenario.members
+    else:
+        for name, value in {"lobby": lobby, "guests": guests, "splits": splits}.items():
+            if value:
+                raise UsageError(f"`{name}` works only with a Game")
 
     def settle(world: SimulatedCluster) -> None:
         for computer in world.computers:
             plays = computer.is_kept_running and not computer.is_witness
-            if check_machine is not None and plays and computer.process is not None:
-                check_machine(computer.process.machine)
+            if check is not None and plays and computer.process is not None:
+                check(computer.process.machine)
 
-    def run(seed: int) -> TrialResult:
-        trial = ClusterTrial(
+    def new_trial(seed: int) -> ClusterTrial:
+        if scenario is not None:
+            kind = SplitTrial if splits else RoomTrial
+            return kind(
+                seed,
+                scenario,
+                check=check,
+                settings=settings,
+                witness=witness,
+                faults=faults,
+                seconds=seconds,
+                trace=trace,
+            )
+        program = Program(
+            machine=cast(Any, machine), serve=serve, play=cast(Play | None, play), settings=settings or Settings()
+        )
+        return ClusterTrial(
             seed,
             program=program,
             members=members,
@@ -177,12 +198,14 @@ def simulate(
             settle=settle,
             trace=trace,
         )
+
+    def run(seed: int, trial: ClusterTrial) -> TrialResult:
         try:
-            with room.seeded(seed, trial.simulation.trace) if room else nullcontext():
-                return trial.run()
+            return trial.run()
         except Exception as error:
             code = {"machine": machine, "serve": serve, "play": play, "lobby": lobby, "check": check}
             values = {"witness": witness or None, "settings": settings, "faults": faults, "members": members}
+            values |= {"guests": guests or None, "splits": splits or None}
             caller = sys._getframe(2)  # the frames in between are `run` and `simulate`
             replay = replay_code(caller, code, values | {"seconds": seconds, "seeds": [seed]})
             last = "\n".join(list(trial.simulation.last_lines)[-LINES_SHOWN:])
@@ -192,15 +215,17 @@ def simulate(
 
     report = Report()
     for seed in seeds:
-        outcome = run(seed)
-        if room is None and report.runs == 0 and run(seed) != outcome:
+        trial = new_trial(seed)
+        outcome = run(seed, trial)
+        if isinstance(trial, RoomTrial):
+            report.matches += trial.party.matches
+        elif report.runs == 0 and run(seed, new_trial(seed)) != outcome:
             raise Violation(
                 f"two runs of seed {seed} differ; make sure that your code does not use the `random` "
                 "module, read a system clock, or iterate over a set"
             )
         report.add(outcome)
-        report.matches += room.matches if room else 0
-    if room is not None and report.runs and not report.matches:
+    if scenario is not None and report.runs and not report.matches:
         warnings.warn(
             "no match started, so `play` and `check` were never called; make choices in `lobby` that `setup` "
             "accepts, use more seeds, or set `members` above min_players if the game has more places",

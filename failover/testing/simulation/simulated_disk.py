@@ -171,6 +171,10 @@ class MountedStorage:
 
     def __init__(self, disk: SimulatedDisk, real: Storage) -> None:
         self.real = real
+        self.path: Path | None = None
+        """The file that this storage stands for, if any. A member that rejoins writes its archives next to it."""
+        self.file: Path | None = None
+        """The same path, under the other name that `SqliteStorage` has for it."""
         self.is_dead = False
         self.before_call: Callable[[], None] = lambda: None
         """A hook that runs before every read and write."""

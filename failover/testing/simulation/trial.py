@@ -162,8 +162,8 @@ class ClusterTrial:
                 # drew more random numbers than the other.
                 zlib.crc32(f"{observer.digest} {world.rng.random()}".encode()),
                 world.time.now,
-                observer.one_host_session.tenures,
-                len(observer.one_history.committed),
+                observer.tenures,
+                observer.committed,
                 elected_s,
                 agreed_s,
                 world.happened,
@@ -184,10 +184,14 @@ class ClusterTrial:
             )
             world.happened["witnessed"] += 1
         world.network.link = Link()
+        self._gather()
+        world.network.link = faults.link
+
+    def _gather(self) -> None:
+        world = self.simulation
         world.create_cluster()
         if len(world.computers) > 1:
             world.join_computers(world.computers[1:])
-        world.network.link = faults.link
 
     # --- recovery phase ---
 
@@ -269,7 +273,7 @@ class ClusterTrial:
         Returns the elapsed time in simulated seconds.
         """
         world = self.simulation
-        asked: set[MemberProcess] = set()
+        asked: set[Member] = set()
         answered: set[MemberProcess] = set()
 
         def task(process: MemberProcess) -> Callable[[Member], Awaitable[None]]:
@@ -278,13 +282,14 @@ class ClusterTrial:
             return self._game.put
 
         def ask(process: MemberProcess | None) -> None:
-            if process is None or process.member is None or process in asked:
+            if process is None or process.member is None or process.member in asked:
                 return
-            asked.add(process)
+            member = process.member  # a room can reopen its member within one process
+            asked.add(member)
 
             def hears(result: object) -> None:
                 if isinstance(result, FailoverError):
-                    world.time.after(RETRY_DELAY_S, lambda: asked.discard(process))
+                    world.time.after(RETRY_DELAY_S, lambda: asked.discard(member))
                 else:
                     answered.add(process)
 

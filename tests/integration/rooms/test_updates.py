@@ -23,7 +23,7 @@ from failover.rooms import (
 )
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.versions import CHANGES_VERSION
-from failover.rooms.session import members
+from failover.rooms.session import runtime
 from tests.support.paths import RELEASED_DATA
 from tests.unit.api.programs.make_rooms import ROLLS, Dice, Table, describe
 from tests.unit.rooms.support.games import Diary, League, OpenDiary, SecretDiary
@@ -282,7 +282,7 @@ def open_old(party, monkeypatch):
     async def open_old(game, *args):
         attributes = {"version": game.version, "refuse_joiner": None}
         with monkeypatch.context() as patch:
-            patch.setattr(members, "RoomMachine", type("OldMachine", (RoomMachine,), attributes))
+            patch.setattr(runtime, "RoomMachine", type("OldMachine", (RoomMachine,), attributes))
             return await party.open(game, *args)
 
     return open_old

@@ -1,0 +1,60 @@
+"""The parts of a session that `simulate` replaces, in addition to the member's `Surroundings`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import trio
+
+import failover
+from failover import Member, Storage, Surroundings
+from failover.logs import player_logger
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.calls import log_bug
+from failover.rooms.rules.schema import Schema
+
+if TYPE_CHECKING:
+    from failover.rooms.guests.server import GatewayServer
+
+log = player_logger()
+
+
+class Runtime:
+    """Gives a session real files, threads and TCP ports."""
+
+    rooms_folder: Path | None = None
+    """Where rooms are saved, or None for the user's folder."""
+
+    def storage_at(self, path: Path) -> Storage | Path:
+        """Return the storage that a saved room's path stands for."""
+        return path
+
+    def open_member(
+        self, schema: Schema, path: Path, **options: Any
+    ) -> AbstractAsyncContextManager[Member[RoomView]]:
+        """Open a member with a new state machine."""
+        return failover.open_member(RoomMachine(schema), storage=path, **options)
+
+    def new_gateway(
+        self, schema: Schema, surroundings: Surroundings, bind: str, port: int | None
+    ) -> GatewayServer | None:
+        """Return the server for a game that has guests, or None to serve none."""
+        from failover.rooms.guests import server  # noqa: PLC0415  # other games must not import HTTP code
+
+        return server.GatewayServer(schema, surroundings, bind, port)
+
+    async def run_in_thread(self, function: Callable[[], object]) -> object:
+        """See `RoomHost.run_in_thread`."""
+        return await trio.to_thread.run_sync(function, abandon_on_cancel=True)
+
+    def log_problem(self, level: int, message: str, error: BaseException | None = None) -> None:
+        """Log what a fault of the disk or the network means for the player."""
+        log.log(level, "%s", message, exc_info=error, stacklevel=2)
+
+    def on_bug(self, name: str, error: BaseException) -> None:
+        """Report an unexpected exception in a method of the game."""
+        log_bug(name, error)

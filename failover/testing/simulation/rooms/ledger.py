@@ -1,0 +1,102 @@
+"""Records the moves in each member's history, and checks the promises that players rely on.
+
+The ledger sees only committed log entries and the states that they lead to. It knows nothing of how the library
+recognizes a retry, or of how it chooses between two copies of a game.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.answers import last_call_in, parse_answer_untrusted
+from failover.rooms.protocol.changes import NOT_APPLIED, Change, parse_change_untrusted, parse_part_untrusted
+from failover.rooms.protocol.commands import GuestCall, parse_command_untrusted
+from failover.rooms.protocol.play import count_accepted
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.schema import Schema
+from failover.state.state_machine import Context
+from failover.testing.checkers import Violation
+from failover.testing.simulation.world import World
+
+
+class Ledger:
+    """The moves of one run. Each is identified by a description that no other move has."""
+
+    def __init__(self) -> None:
+        self.confirmed: set[str] = set()
+        """The moves that any member has applied, or that any phone has been told were accepted."""
+        self.generations: defaultdict[bytes, set[str]] = defaultdict(set)
+        """The moves in each copy of the game."""
+        self.given_up: set[bytes] = set()
+        """The generations that a player has given up, by rejoining another one or by leaving the room."""
+        self.snapshots: dict[bytes, frozenset[str]] = {}
+        """The moves that each snapshot includes, by its hash."""
+
+    def must_survive(self) -> set[str]:
+        """Return the confirmed moves that no player has agreed to lose."""
+        return self.confirmed.difference(*(self.generations[each] for each in self.given_up))
+
+
+class AuditedMachine(RoomMachine):
+    """A room's state machine that also knows which moves have led to its state."""
+
+    def __init__(self, schema: Schema, ledger: Ledger, world: World) -> None:
+        super().__init__(schema)
+        self._ledger = ledger
+        self._world = world
+        self.moves: set[str] = set()
+
+    def apply(self, command: bytes, context: Context) -> bytes:
+        """Apply a log entry, and record its moves."""
+        before = self.room
+        earlier_parts = self._parts
+        if context.epoch.generation != self._generation:
+            self._ledger.generations[context.epoch.generation] |= self.moves
+        reply = super().apply(command, context)
+        part = parse_part_untrusted(command)
+        if part is not None and part.is_move and reply != NOT_APPLIED:
+            change = parse_change_untrusted(bytes(earlier_parts[: part.offset]) + part.data)
+            self._world.run_checker(self._record, change, before, context)
+        return reply
+
+    def snapshot(self) -> Iterator[bytes]:
+        """Return a snapshot, and remember its moves."""
+        chunks = list(super().snapshot())
+        self._ledger.snapshots[_hash(chunks)] = frozenset(self.moves)
+        return iter(chunks)
+
+    def restore(self, chunks: Iterable[bytes]) -> None:
+        """Restore a snapshot, with its moves."""
+        chunks = list(chunks)
+        super().restore(chunks)
+        self.moves = set(self._ledger.snapshots[_hash(chunks)])
+
+    def _record(self, change: Change, before: RoomState, context: Context) -> None:
+        command = parse_command_untrusted(change.moves) if isinstance(change.moves, bytes) else None
+        if isinstance(command, GuestCall):
+            move = command.call_id
+            if move in self.moves:
+                self._check_retry(move, before, context.time)
+                return
+            last_call = last_call_in(parse_answer_untrusted(change.reply).outcome)
+            if last_call is None or last_call.call_id != move or self.room.revision == before.revision:
+                return  # the move was not run
+        else:
+            move = f"log entry {context.index} of generation {context.epoch.generation.hex()[:6]}"
+        if count_accepted(change):
+            self.moves.add(move)
+            self._ledger.confirmed.add(move)
+            self._ledger.generations[context.epoch.generation].add(move)
+
+    def _check_retry(self, move: str, before: RoomState, time: float) -> None:
+        self._world.happened["guest's retry applied"] += 1
+        is_timer_due = any(each.deadline <= time for each in before.timers)
+        if self.room.revision != before.revision and not is_timer_due:
+            raise Violation(f"{move} changed the room twice")
+
+
+def _hash(chunks: list[bytes]) -> bytes:
+    return hashlib.blake2b(b"".join(chunks), digest_size=16).digest()
