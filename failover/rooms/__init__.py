@@ -14,8 +14,8 @@
         room.ready()
         ...  # each frame: room.poll(), draw room.view, and room.send(Race.roll) on a click
 
-docs/rooms/tutorial.md is a tutorial, and docs/internals/rooms.md follows a move through the code. The package is
-built on the library's public API. Each part imports only those above it:
+docs/rooms/tutorial.md is a tutorial, and docs/internals/architecture.md follows a move through the code. The
+package is built on the library's public API. Each part imports only those above it:
 
     game.py         Game, move, timer and the other names that the rules use
     events.py       the events that a player receives

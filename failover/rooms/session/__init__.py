@@ -3,8 +3,8 @@
 `open_session` is the entry point.
 
     runtime.py      the files, threads and ports that `simulate` replaces
-    options.py       what the program has asked for
     log_filter.py    keeps the low-level API's warnings off a player's terminal
+    options.py       what the program has asked for
     members.py       assembles a member from the state machine and the server function
     saved_check.py   checks that the rules can continue a saved room
     save_slot.py     keeps the saved room's summary up to date

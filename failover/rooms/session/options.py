@@ -10,6 +10,7 @@ import failover
 from failover.rooms import codes
 from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import SavedRoom
+from failover.rooms.session.log_filter import filtering_disk_callbacks
 from failover.rooms.session.runtime import Runtime
 
 DIGEST_EVERY = 16
@@ -48,6 +49,7 @@ class RoomOptions:
         """Return the keyword arguments for `open_member`."""
         options = {name: value for name, value in self.network.items() if name not in _GATEWAY_OPTIONS}
         options["settings"] = room_settings(options.get("settings"))
+        options["surroundings"] = filtering_disk_callbacks(self.surroundings)
         return options
 
     def for_lookup(self) -> dict[str, Any]:

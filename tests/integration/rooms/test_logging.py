@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import logging
 from dataclasses import replace
+from functools import partial
 
 import pytest
 import trio
 
 import failover
 from failover.logs import player_logger
+from failover.node.runtime.disk_writer import InlineWriter
+from failover.node.runtime.main_loop import MainLoop
 from failover.rooms import MovesDiscarded, open_room
 from failover.rooms.session import log_filter
 from tests.support.world import virtual_surroundings
@@ -75,3 +78,22 @@ async def test_a_warning_for_players_is_kept_whichever_file_logs_it(nursery, cap
     await nursery.start(in_room)
     assert warnings(caplog) == ["the relay is down"]
     assert (caplog.records[0].name, caplog.records[0].funcName) == ("failover", "in_room")
+
+
+async def test_a_warning_stays_off_the_terminal_if_a_completed_write_causes_it(party, caplog, monkeypatch):
+    """The real disk writer calls back through trio's own task, which is not below the room's."""
+    on_stored = MainLoop.on_stored
+
+    def warn_when_stored(loop, number):
+        logging.getLogger("failover").warning("the cluster has split")
+        on_stored(loop, number)
+
+    def open_writer(storage, stored, failed, troubled):
+        return InlineWriter(storage, partial(trio.lowlevel.current_trio_token().run_sync_soon, stored))
+
+    monkeypatch.setattr(MainLoop, "on_stored", warn_when_stored)
+    caplog.set_level(logging.INFO)
+    surroundings = replace(virtual_surroundings(open_lan_sockets=party.lan.open), open_writer=open_writer)
+    async with open_room(Diary, transport=party.air.transport(), surroundings=surroundings):
+        assert "the cluster has split" in caplog.text
+    assert warnings(caplog) == []

@@ -33,6 +33,7 @@ from failover.testing.simulation.world import Program
 if TYPE_CHECKING:
     from failover.node.components import Components
 
+OVERTIME_MAX_S = 30.0
 REUNION_LIMIT_S = 300.0
 """How long the players may take to end their pauses and splits. One failed attempt to rejoin takes a minute."""
 REUNION_CHECK_S = 5.0
@@ -73,6 +74,8 @@ class RoomTrial(ClusterTrial):
         )
         self.simulation.new_player = self._new_laptop
         self.party = Party(self.simulation, scenario)
+        self._had_match = False
+        """Whether a match started before the faults ended."""
         self.laptops: list[Laptop] = []
         self.phones = [Phone(self.party, number) for number in range(scenario.guests)]
 
@@ -115,7 +118,18 @@ class RoomTrial(ClusterTrial):
 
     def _make_healthy(self) -> list[Computer]:
         self.party.has_faults = False
+        self._had_match = self.party.matches > 0
         return super()._make_healthy()
+
+    def _choose(self) -> list[Computer]:
+        if not self._had_match:  # the first match may need every player
+            return list(self.simulation.computers)
+        return super()._choose()
+
+    def _play_if_no_match(self) -> None:
+        """Give the players some time without faults if they have had no match, so that `play` and `check` run."""
+        if not self._had_match:
+            self.simulation.run(min(self._fault_phase_s, OVERTIME_MAX_S))
 
     def _agree(self, healthy: list[Computer]) -> float:
         """Also wait until the healthy players are in the room, and check that it has every confirmed move."""
@@ -128,6 +142,7 @@ class RoomTrial(ClusterTrial):
             return [each for each in self.laptops if each in members]
 
         self._wait_for(lambda: all(map(_is_playing, present())), "a player did not get back into the room")
+        self._play_if_no_match()
         self._check_phones(present)
         self._check_moves(present)
         return took_s
@@ -198,6 +213,7 @@ class SplitTrial(RoomTrial):
             return time.now - troubled_at > REUNION_CHECK_S
 
         took_s = self._wait_for(is_settled, "the players could not end a pause or a split", REUNION_LIMIT_S)
+        self._play_if_no_match()
         self._check_phones(present)
         self._check_moves(present)
         return took_s
@@ -220,8 +236,6 @@ class _SplitObserver(Observer):
             event = node.context.events._events[-1]
             if process.is_alive:
                 self._record_event(process, event)
-                if isinstance(event, BecomeHost):
-                    self._host_sessions[process] = node.server.session
 
         node.context.events.add_wake_callback(lambda: self.world.run_checker(on_event))
 
@@ -231,9 +245,11 @@ class _SplitObserver(Observer):
         return self.world.happened[BecomeHost.__name__]
 
     def stepped(self, process: MemberProcess) -> None:
-        """Update `committed`."""
+        """Track the hosts, for the faults that target one, and update `committed`."""
         if process.node is not None:
             self._committed = max(self._committed, core_of(process.node).commit_index)
+            if process.node.server.session is not None:
+                self._host_sessions[process] = process.node.server.session
 
 
 def _is_playing(laptop: Laptop) -> bool:

@@ -1,0 +1,115 @@
+"""`simulate` runs real sessions and phones, and finds the bugs that are planted in them."""
+
+import pytest
+
+from failover import UsageError
+from failover.rooms.host import guests
+from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.answers import GuestAnswer, Outcome
+from failover.rooms.session.session import Session, SessionState
+from failover.testing import FaultKind, Faults, Violation, simulate
+from tests.simulation.support.taps import Taps
+from tests.support.tiers import long
+from tests.unit.rooms.support.games import Diary
+
+MORE_SEEDS = [range(start, start + 25) for start in range(100, 300, 25)]
+PARTITIONS = Faults(every_s=4.0, kinds=frozenset({FaultKind.PARTITION, FaultKind.HEAL}))
+SLOW_LINKS = Faults(kinds=frozenset({FaultKind.SLOW_LINK, FaultKind.HEAL}))
+QUITS = Faults(kinds=frozenset({FaultKind.CLOSE, FaultKind.RESTART}))
+
+
+@pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
+def test_guests_lose_and_repeat_no_move(seeds):
+    counts = simulate(Taps, guests=2, seeds=seeds).counts
+    for event in ("guest's move confirmed", "phone went dark", "room resumed"):
+        assert counts[event] > 0, event
+
+
+@pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
+def test_players_who_continue_alone_lose_no_move_without_consent(seeds):
+    assert simulate(Taps, guests=2, splits=True, seeds=seeds).counts["Rejoined"] > 0
+
+
+@pytest.mark.parametrize("splits", [False, True])
+def test_a_seed_replays_exactly_and_leaves_nothing_behind(splits, rooms_folder, capsys, caplog):
+    first, second = [], []
+    for lines in (first, second):
+        simulate(Taps, guests=2, splits=splits, seeds=[4], seconds=10, trace=lines.append)
+    assert first == second
+    assert list(rooms_folder.glob("*")) == []
+    assert (capsys.readouterr().err, caplog.text) == ("", "")
+
+
+def test_laptops_become_screens_if_the_phones_need_every_seat():
+    scores = []
+    simulate(Taps, guests=99, check=scores.append, faults=Faults.none(), seeds=[0], seconds=2)
+    assert len(scores[0].taps) == Taps.max_players
+    assert all(each.startswith(b"guest") for each in scores[0].taps)
+
+
+@pytest.mark.parametrize("is_forgotten", [int.__eq__, int.__lt__], ids=["the last call", "earlier calls"])
+def test_a_planted_bug_that_repeats_a_guests_move_is_found(is_forgotten, monkeypatch):
+    run_once = guests.run_once
+
+    def run_again(draft, call, dispatch):
+        player = draft.room.find_guest(call.caller.token_hash)
+        if player is not None and is_forgotten(call.number, draft.room.guests[player.id].number):
+            draft.attempt(lambda: dispatch(call.command, player.id))
+        return run_once(draft, call, dispatch)
+
+    monkeypatch.setattr(guests, "run_once", run_again)
+    with pytest.raises(Violation, match=r"(?s)of phone \d changed the room twice.*guests=4"):
+        simulate(Taps, guests=4, faults=SLOW_LINKS, seeds=range(20))
+
+
+def test_a_planted_bug_that_takes_a_new_call_for_a_retry_is_found(monkeypatch):
+    run_once = guests.run_once
+
+    def skip_some(draft, call, dispatch):
+        if call.number % 3:
+            return run_once(draft, call, dispatch)
+        return call.number, call.call_id, GuestAnswer(None, Outcome()).encode()
+
+    monkeypatch.setattr(guests, "run_once", skip_some)
+    with pytest.raises(Violation, match="confirmed moves were lost: call"):
+        simulate(Taps, guests=1, members=1, faults=Faults.none(), seconds=5)
+
+
+def test_a_planted_bug_that_deletes_a_saved_room_is_found(monkeypatch):
+    async def depart_unconfirmed(session, member):
+        session.state = SessionState.LEFT
+
+    monkeypatch.setattr(Session, "_depart", depart_unconfirmed)
+    with pytest.raises(Violation, match="deleted a saved room that the others need"):
+        simulate(Diary, faults=QUITS)
+
+
+def test_a_planted_bug_that_gives_up_moves_unasked_is_found(monkeypatch):
+    monkeypatch.setattr(RoomMachine, "was_move", lambda machine: False)
+    monkeypatch.setattr(RoomMachine, "is_move", lambda machine, command, sender: False)
+    with pytest.raises(Violation, match="confirmed moves were lost"):
+        simulate(Taps, members=2, splits=True, faults=PARTITIONS, seeds=range(50))
+
+
+class Unsendable(Taps):
+    def view(self, score, player):
+        return object()
+
+
+def test_a_view_that_a_phone_cannot_receive_fails_the_run():
+    with pytest.raises(Violation, match=r"sending Unsendable\.view to a guest raised"):
+        simulate(Unsendable, guests=1, faults=Faults.none())
+
+
+@pytest.mark.parametrize(
+    ("game", "options", "message"),
+    [
+        (Diary, {"guests": 1}, r"set Diary\.guests = True"),
+        (Taps, {"guests": True}, "a number of phones"),
+        (Taps, {"splits": True, "witness": True}, "separate calls"),
+        (dict, {"guests": 1}, "only with a Game"),
+    ],
+)
+def test_options_that_would_have_no_effect_are_refused(game, options, message):
+    with pytest.raises(UsageError, match=message):
+        simulate(game, **options)
