@@ -15,7 +15,7 @@ import trio
 from failover.errors import Unreachable
 from failover.ids import Generation, MemberId, mutable
 from failover.messages import INTRODUCED_MAX, WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
-from failover.net.addresses import ADDRESSES_MAX, Address
+from failover.net.addresses import ADDRESSES_MAX
 from failover.net.host_names import HostName
 from failover.net.peers import Peers
 from failover.net.secrets import SECRETS_MAX, Secrets
@@ -24,6 +24,7 @@ from failover.node.bootstrap.join_client import NOTE_CLUSTER
 from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.bootstrap.startup import StartupState
 from failover.node.discovery.dns_cache import DnsCache
+from failover.node.membership.peer_merge import Addresses, PeerSources, candidate_addresses, merge_peers
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
@@ -137,9 +138,13 @@ class PeerDirectory:
         """
         cluster_info = self._replica.cluster_info
         self._was_rejoining = self._replica.applied_index < self._readmitted_at
-        is_replaying = cluster_info is None or self._id not in cluster_info.members or self._was_rejoining
         is_behind = self._was_behind = self._is_behind()
-        members = self._current_members(cluster_info, is_replaying=is_replaying)
+        sources = self._peer_sources(cluster_info)
+        merged = merge_peers(sources)
+        if merged.is_leader_listed:
+            self._introduced.clear()
+            self._announced_unknown.clear()
+        members = merged.addresses
         just_departed = self._departures.update(cluster_info, self._members_seen, members) if cluster_info else ()
         self._members_seen, departed = members, self._departures.recent
         # Without a quorum, a restarted member applies nothing, but it must still recognize another generation.
@@ -148,7 +153,7 @@ class PeerDirectory:
             **(cluster_info.former if cluster_info else {}),
         }
         excluded = {self._id, *(self._stored_records.departed if is_behind else ())}
-        former = {m: self._candidate_addresses(info) for m, info in infos.items() if m not in excluded}
+        former = {m: candidate_addresses(sources, info) for m, info in infos.items() if m not in excluded}
         self.former = sorted(former)
         self._engine.departed = frozenset(departed)
         self._loop.with_peers(lambda peers, _: peers.set_members(members, departed, former))
@@ -156,7 +161,7 @@ class PeerDirectory:
             for member in just_departed:
                 self.notify_removed(member)
         self._sync_secrets(cluster_info)
-        if cluster_info is None or is_replaying or is_behind:
+        if cluster_info is None or sources.is_state_outdated or is_behind:
             # This member is still replaying its log, so the replicated state is out of date. Do not use the
             # state's invites, because later entries may close them. Do not store its member list either, because
             # the stored list is newer.
@@ -182,37 +187,23 @@ class PeerDirectory:
         note = partial(self._set_note, NOTE_CLUSTER, WIRE.encode(known))
         self._engine.writer.run(note, lambda _: None)
 
-    def _current_members(
-        self, cluster_info: ClusterInfo | None, *, is_replaying: bool
-    ) -> dict[MemberId, Addresses]:
-        """Return the other members and their addresses, merged from all available sources.
-
-        `cluster_info` alone is not enough. It reflects only the log entries that this member has applied, so it
-        might not even list the current host.
-        """
-        infos = dict(cluster_info.members) if cluster_info else {}
-        if self._was_behind:  # skip members that the stored log removes, even before their removal is replayed
-            infos = {member: info for member, info in infos.items() if member not in self._stored_records.departed}
-        # A joiner is still catching up, so its replicated state does not list all current members. It must be able
-        # to connect to the current members to receive the rest of the log. Add the members that were listed in the
-        # reply to its join request.
-        if is_replaying:
-            infos |= {info.member: info for info in self._startup.known.members}
-        infos = self._introduced_to(infos.keys()) | infos
-        members = {member: self._candidate_addresses(info) for member, info in infos.items()}
-        # While the log is being replayed, the replicated state may hold old addresses from a snapshot. Try the
-        # addresses in the stored member list first, because they are newer.
-        if self._was_behind:
-            for noted in self._startup.known.members:
-                members[noted.member] = (*noted.parsed_addresses(), *members.get(noted.member, ()))[:ADDRESSES_MAX]
-        # Include all Raft members, because a membership change takes effect before its entry is applied.
-        for member in sorted(self._engine.view.members):  # a set has a different order in each process
-            info = self._stored_records.infos.get(member)
-            members[member] = members.get(member) or (info.parsed_addresses() if info is not None else ())
-        for member in self._announced.keys() & members.keys():
-            members[member] = self._with_announced(member, members[member])
-        members.pop(self._id, None)
-        return members
+    def _peer_sources(self, cluster_info: ClusterInfo | None) -> PeerSources:
+        view = self._engine.view
+        return PeerSources(
+            me=self._id,
+            leader=view.leader,
+            applied=cluster_info.members if cluster_info else {},
+            startup=self._startup.known.members,
+            introduced=self._introduced,
+            announced=self._announced,
+            announced_unknown=self._announced_unknown,
+            raft_members=view.members,
+            stored_admitted=self._stored_records.infos,
+            stored_departed=self._stored_records.departed,
+            discovered_addresses=self._discovered_addresses,
+            is_rejoining=self._was_rejoining,
+            is_behind=self._was_behind,
+        )
 
     def connect(self, members: Iterable[MemberId]) -> None:
         """Start a handshake with each of the given members that is not already connected."""
@@ -244,10 +235,6 @@ class PeerDirectory:
         self._announced_secrets = (secrets,)
         self.sync()
 
-    def _with_announced(self, member: MemberId, addresses: Addresses) -> Addresses:
-        announced = self._announced[member].parsed_addresses() if member in self._announced else ()
-        return tuple(dict.fromkeys((*announced, *addresses)))[:ADDRESSES_MAX]
-
     def _sync_secrets(self, cluster_info: ClusterInfo | None) -> None:
         """Give the network layer the newest cluster secrets that this member knows.
 
@@ -264,11 +251,9 @@ class PeerDirectory:
             self._secrets_seen = newest
             self._loop.with_peers(lambda peers, _: peers.set_secrets(newest))
 
-    def _candidate_addresses(self, info: MemberInfo) -> Addresses:
-        """Return the addresses to try for a member, freshest first: announced, from DNS, then from the log."""
+    def _discovered_addresses(self, info: MemberInfo) -> Addresses:
         named = self.names.addresses_of(info.parsed_names())
-        newest_first = (*self.lan_addresses(info.member), *named, *info.parsed_addresses())
-        return self._with_announced(info.member, newest_first)
+        return (*self.lan_addresses(info.member), *named)
 
     def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
         """Return the DNS names of each disconnected member."""
@@ -404,15 +389,6 @@ class PeerDirectory:
                 SECRETS_MAX - 1,
             )
 
-    def _introduced_to(self, known: Collection[MemberId]) -> dict[MemberId, MemberInfo]:
-        if self._engine.view.leader in known:
-            # Forget the members that came from the peers' lists. They were needed only to find the leader, and
-            # this member will learn the full membership from the leader's log.
-            self._introduced.clear()
-            self._announced_unknown.clear()
-        announced = {member: info for member, info in self._announced.items() if member in self._announced_unknown}
-        return announced | self._introduced
-
     def ticket(self, invite: OpenInvite, me: MemberInfo) -> Ticket:
         """Build the ticket for an invite.
 
@@ -516,7 +492,6 @@ class StoredRecords:
                 self.secrets.append(action.secrets)
 
 
-Addresses = tuple[Address, ...]
 REMOVAL_NOTICE_S = 600.0
 """How long a removed member can still learn of its removal by contacting this member, in seconds.
 
