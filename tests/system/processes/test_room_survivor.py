@@ -194,5 +194,7 @@ def test_a_kill_pauses_a_room_of_two_if_one_has_the_released_library(tmp_path, r
             assert not any(party.status(name)["survives_crash"] for name in party.running)
             party.kill(victim)
             party.check_stays_paused(*party.running)
-            party.join(victim)
+            party.launch(victim)
+            # That release opens a new code if it becomes the host before a peer has sent it the old one.
+            party.wait_until_seated(victim, keeps_code=victim != "Ada")
         party.check_resumes()

@@ -65,10 +65,11 @@ class Party(ExitStack):
             self.launch(name)
             self.wait_until_seated(name)
 
-    def wait_until_seated(self, name: str) -> None:
+    def wait_until_seated(self, name: str, *, keeps_code: bool = True) -> None:
         status = self.wait_until(name, lambda status: status["phase"] != "connecting" and status["code"])
         self.code = self.code or status["code"]
-        assert status["code"] == self.code
+        if keeps_code:
+            assert status["code"] == self.code, status
         assert status["seat"] == self._seats.setdefault(name, status["seat"])
 
     def start_match(self, *names: str) -> None:

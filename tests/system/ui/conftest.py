@@ -30,6 +30,7 @@ def screen(display: Display, tmp_path: Path, relaxed_timing: None) -> Iterator[S
     shown = Screen(display, tmp_path)
     yield shown
     shown.close()
+    display.replace_manager()
 
 
 @pytest.fixture

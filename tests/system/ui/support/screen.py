@@ -62,13 +62,28 @@ class Display:
         os.close(write)
         with os.fdopen(read) as told:
             told.readline()  # Xvfb writes the display number once it accepts connections
+        self._start_manager()
+
+    def _start_manager(self) -> None:
+        # Openbox answers `wmctrl -m` before it is ready, and overlooks a window that opens at that point.
         self._manager = subprocess.Popen(
-            ["openbox", "--sm-disable"],
+            ["openbox", "--sm-disable", "--replace", "--startup", "echo ready"],
             env=self.environment(),
-            stdout=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
         )
-        wait_for(lambda: "openbox" in self.run("wmctrl", "-m").lower(), "the window manager")
+        with self._manager.stdout as output:
+            assert b"ready\n" in output, "the window manager did not start"
+
+    def replace_manager(self) -> None:
+        """Start a new window manager, which adopts the open windows.
+
+        Openbox 3.6.1 can crash after a window closes whose urgency hint was set, cleared and set again in quick
+        succession, as Hexhold does when turns are short.
+        """
+        self._manager.kill()
+        self._manager.wait()
+        self._start_manager()
 
     def environment(self) -> dict[str, str]:
         """Return the environment variables for programs that run on this display."""
@@ -77,6 +92,8 @@ class Display:
 
     def run(self, *command: str) -> str:
         """Run a command on this display and return its standard output, even if the command failed."""
+        if self._manager.poll() is not None:
+            self.replace_manager()
         done = subprocess.run(
             command, env=self.environment(), capture_output=True, text=True, check=False, timeout=DEADLINE_S
         )
@@ -192,7 +209,7 @@ class Window:
             return str(int(found[-1], 16)) if found else None
 
         if not self._id:
-            self._id = wait_for(find, f"{self.name}'s window")
+            self._id = wait_for(find, lambda: f"{self.name}'s window among {self.display.run('wmctrl', '-l')!r}")
         return self._id
 
     def look_for_it_again(self) -> None:
