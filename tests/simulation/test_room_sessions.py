@@ -47,7 +47,7 @@ def test_laptops_become_screens_if_the_phones_need_every_seat():
     assert all(each.startswith(b"guest") for each in scores[0].taps)
 
 
-@pytest.mark.parametrize("is_forgotten", [int.__eq__, int.__lt__], ids=["the last call", "earlier calls"])
+@pytest.mark.parametrize("is_forgotten", [int.__eq__, *long(int.__lt__)], ids=["the last call", "earlier calls"])
 def test_a_planted_bug_that_repeats_a_guests_move_is_found(is_forgotten, monkeypatch):
     run_once = guests.run_once
 
