@@ -131,6 +131,8 @@ class Referee:
 
 
 def _run_player_command(draft: Draft, command: PlayerCommand, player: Player) -> object:
+    if isinstance(command, OwnerCommand):
+        return _run_owner_command(draft, command, player)
     match command:
         case commands.Move():
             return _run_move(draft, command, player)
@@ -155,7 +157,7 @@ def _run_player_command(draft: Draft, command: PlayerCommand, player: Player) ->
         case commands.WatcherTick():  # the proposer passes this on only if some members do not know watching
             raise InvalidMove(MALFORMED)
         case _:
-            return _run_owner_command(draft, command, player)
+            assert_never(command)
     return None
 
 

@@ -34,7 +34,7 @@ class Runtime:
         return path
 
     def open_member(
-        self, schema: Schema, path: Path, **options: Any
+        self, schema: Schema, path: Path, /, **options: Any
     ) -> AbstractAsyncContextManager[Member[RoomView]]:
         """Open a member with a new state machine."""
         return failover.open_member(RoomMachine(schema), storage=path, **options)

@@ -215,7 +215,7 @@ class RoomProcess(MemberProcess, Runtime):
         return self.mounted
 
     @asynccontextmanager
-    async def open_member(self, schema: Schema, path: Path, **options: Any) -> AsyncIterator[Member[RoomView]]:
+    async def open_member(self, schema: Schema, path: Path, /, **options: Any) -> AsyncIterator[Member[RoomView]]:
         """Open a member that the simulation observes."""
         storage = self.storage_at(path)
         if self.node is not None:  # to the checkers, a reopened member is a new process
