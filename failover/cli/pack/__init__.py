@@ -76,18 +76,33 @@ def engines(sidecars: Path | None, output: Path) -> None:
     multiple=True,
     help="A file or folder to place beside the game's main script, such as its images. May be repeated.",
 )
+@click.option(
+    "--chdir/--no-chdir",
+    default=None,
+    help="Whether the game starts in the folder with its data, so that it can open relative paths.  [default: if "
+    "it has data, and does not look for its own location]",
+)
 @identity_option
 @output_option
-def game(game: str, name: str | None, data: tuple[Path, ...], codesign_identity: str | None, output: Path) -> None:
+def game(
+    game: str,
+    name: str | None,
+    data: tuple[Path, ...],
+    chdir: bool | None,
+    codesign_identity: str | None,
+    output: Path,
+) -> None:
     """Build a Python game as a folder and an archive to hand to other players.
 
     GAME is a script, such as guess.py, or an installed package that has a `__main__.py`. To pack Hexhold, run:
     failover pack game demo_game --name hexhold
     """
     with _one_line_errors():
-        recipe = replace(program.game_recipe(game, name, data), codesign_identity=codesign_identity)
+        recipe = replace(program.game_recipe(game, name, data, chdir), codesign_identity=codesign_identity)
         folder = output / f"{recipe.name}-{program.current_platform()}"
         _build(recipe, folder)
+        if recipe.changes_folder is None and not program.starts_in_data_folder(folder):
+            click.echo("The game seems to locate its own data. If it opens relative paths, add --chdir.", err=True)
         click.echo(folder)
         click.echo(shutil.make_archive(str(folder), program.ARCHIVE_FORMAT, output, folder.name))
 

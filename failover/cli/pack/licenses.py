@@ -43,9 +43,7 @@ def collect(sources: Iterable[Path]) -> tuple[str, list[str]]:
         own = {os.path.normcase(os.path.join(folder, file)) for file in distribution.files or ()}
         # An editable installation of failover does not list its files.
         if own & remaining or distribution.name.lower() in ("failover", "pyinstaller"):
-            texts[f"{distribution.name} {distribution.version}"] = _read(
-                file for file in files if _is_license_file(file)
-            )
+            texts[f"{distribution.name} {distribution.version}"] = _read(_license_files(files))
             notice, missing = crates.notice(distribution, map(Path, sorted(own & remaining)))
             if notice:
                 texts[f"Rust crates in {distribution.name} {distribution.version}"] = notice
@@ -61,6 +59,12 @@ def collect(sources: Iterable[Path]) -> tuple[str, list[str]]:
         for name, text in texts.items()
     ]
     return "\n".join([_HEADER, *sections]), [name for name, text in texts.items() if not text] + unlicensed_crates
+
+
+def _license_files(files: list[Path]) -> list[Path]:
+    """Return the license files in a distribution's metadata, or else those among its documents, as for pygame."""
+    declared = [file for file in files if _is_license_file(file)]
+    return declared or [file for file in files if file.name == "LGPL.txt"]
 
 
 def _is_license_file(file: Path) -> bool:

@@ -7,6 +7,7 @@ every start, which is slow, and leaves those files behind when it is killed.
 from __future__ import annotations
 
 import json
+import os
 import platform
 import re
 import shutil
@@ -20,7 +21,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import failover
-from failover.cli.pack import licenses
+from failover.cli.pack import licenses, working_folder
 from failover.node.hosting import watchdog
 from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
 
@@ -38,6 +39,7 @@ _UNUSED_MODULES = (
 # Runs before the program's own code. The watchdog is a copy of the library's script, so that the watchdog process
 # starts without importing the library, and a game need not call `freeze_support`.
 _STARTUP_HOOK = f"""\
+import os
 import sys
 
 if sys.argv[1:] == [{WATCHDOG_ARGUMENT!r}]:
@@ -45,6 +47,8 @@ if sys.argv[1:] == [{WATCHDOG_ARGUMENT!r}]:
 
     failover_watchdog.main()
 sys.{PACKED_MARKER} = True
+if os.path.exists(os.path.join(sys._MEIPASS, {working_folder.MARKER!r})):
+    os.chdir(sys._MEIPASS)
 """
 
 _SPEC = """\
@@ -115,6 +119,8 @@ class Recipe:
     """The extras of failover that install PyInstaller and `requires`."""
     hides_console: bool = False
     """Whether to hide the console window that Windows opens when the program is double-clicked."""
+    changes_folder: bool | None = False
+    """Whether the program starts in its data folder. None leaves that to `working_folder`."""
     codesign_identity: str | None = None
     """The certificate that signs every binary on macOS. Without one, the signatures are ad hoc."""
 
@@ -146,7 +152,7 @@ def current_platform() -> str:
     return f"{system}-{ {'amd64': 'x64', 'x86_64': 'x64', 'aarch64': 'arm64'}.get(machine, machine) }"
 
 
-def game_recipe(game: str, name: str | None, data: Sequence[Path]) -> Recipe:
+def game_recipe(game: str, name: str | None, data: Sequence[Path], changes_folder: bool | None = None) -> Recipe:
     """Return the recipe for a script or for an installed package that has a `__main__.py`."""
     script, package = Path(game).absolute(), None
     if not script.is_file():
@@ -165,9 +171,25 @@ def game_recipe(game: str, name: str | None, data: Sequence[Path]) -> Recipe:
         script=script,
         paths=[script.parents[1]] if package else [],
         packages=[package] if package else [],
-        data=[_GUEST_FILES, *((path.absolute(), path.resolve().name if path.is_dir() else ".") for path in data)],
+        data=[_GUEST_FILES, *((path.absolute(), each) for path in data for each in _destinations(path, script))],
+        changes_folder=changes_folder if data else bool(changes_folder),
     )
     return _for_hexhold(recipe) if package == "demo_game" else recipe
+
+
+def _destinations(path: Path, script: Path) -> list[str]:
+    """Return the folders for a data file or folder: beside the script, and where the unpacked game has it."""
+    folders = [path.resolve().name if path.is_dir() else "."]
+    source = Path(os.path.abspath(path if path.is_dir() else path.parent))
+    home = os.path.abspath(script.parent)
+    if source.is_relative_to(home):
+        folders.append(source.relative_to(home).as_posix())
+    return list(dict.fromkeys(folders))
+
+
+def starts_in_data_folder(folder: Path) -> bool:
+    """Return whether a finished build changes its working directory when it starts."""
+    return (folder / "_internal" / working_folder.MARKER).exists()
 
 
 def _for_hexhold(recipe: Recipe) -> Recipe:
@@ -193,6 +215,11 @@ def build(recipe: Recipe, folder: Path) -> list[str]:
         sources = [Path(source) for source in json.loads((work / "sources.json").read_bytes()) if source]
         text, unlicensed = licenses.collect(sources)
         (built / licenses.FILE_NAME).write_text(text, encoding="utf-8")
+        changes_folder = recipe.changes_folder
+        if changes_folder is None:
+            changes_folder = not working_folder.locates_its_data(recipe.script, sources)
+        if changes_folder:
+            (built / "_internal" / working_folder.MARKER).touch()
         if folder.exists():
             shutil.rmtree(folder)
         shutil.move(built, folder)

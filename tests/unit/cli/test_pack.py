@@ -127,7 +127,7 @@ def run_spec(monkeypatch, tmp_path):
         def pyinstaller(command, *, cwd, **_):
             names = {name: getattr(mock, name) for name in ("Analysis", "PYZ", "EXE", "COLLECT")}
             runpy.run_path(str(cwd / command[-1]), {"SPECPATH": cwd, **names})
-            (cwd / "dist" / mock.COLLECT.call_args.kwargs["name"]).mkdir(parents=True)
+            (cwd / "dist" / mock.COLLECT.call_args.kwargs["name"] / "_internal").mkdir(parents=True)
             return MagicMock(returncode=0)
 
         monkeypatch.setitem(sys.modules, "PyInstaller.utils.hooks", MagicMock())
@@ -175,6 +175,33 @@ def test_hexhold_for_windows_has_a_second_executable_without_a_console(run_spec)
     mock = run_spec("windows-x64", "game", "demo_game", "--name", "hexhold")
     consoles = {call.kwargs["name"]: call.kwargs.get("console", True) for call in mock.EXE.call_args_list}
     assert consoles == {"hexhold": True, "Play hexhold": False}
+
+
+@pytest.mark.parametrize(
+    ("source", "options", "expected"),
+    [
+        ("open('art/maps/map0')", ["--data", "art/maps"], True),
+        ("open('art/maps/map0')", ["--data", "art/maps", "--no-chdir"], False),
+        ("Path(__file__).parent / 'maps'", ["--data", "art/maps"], False),
+        ("Path(__file__).parent / 'maps'", ["--data", "art/maps", "--chdir"], True),
+        ("open(sys.argv[1])", [], False),
+    ],
+)
+def test_a_game_starts_in_its_data_folder_only_if_it_needs_to(
+    run_spec, tmp_path, monkeypatch, source, options, expected
+):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "art" / "maps").mkdir(parents=True)
+    (tmp_path / "game.py").touch()
+    (tmp_path / "model.py").write_text(source)
+    dependency = tmp_path / "venv" / "site-packages" / "other.py"
+    dependency.parent.mkdir(parents=True)
+    dependency.write_text("__file__")
+    modules = [(each.name, str(each), "DATA") for each in (tmp_path / "model.py", dependency)]
+    mock = run_spec("linux-x64", "game", "game.py", *options, datas=modules)
+    assert program.starts_in_data_folder(tmp_path / "game-linux-x64") is expected
+    destinations = [folder for _, folder in mock.Analysis.call_args.kwargs["datas"][1:]]
+    assert destinations == (["maps", "art/maps"] if options else [])
 
 
 def crate(name, terms, **fields):
