@@ -38,4 +38,4 @@ async def main(storage: str, ticket: str | None = None) -> None:
             await trio.sleep(1)
 
 
-trio.run(main, *sys.argv[1:])
+trio.run(lambda: main(*sys.argv[1:]))

@@ -25,4 +25,4 @@ async def main(storage, ticket=None):
             await trio.sleep(1)
 
 
-trio.run(main, *sys.argv[1:])
+trio.run(lambda: main(*sys.argv[1:]))

@@ -23,6 +23,7 @@ package is built on the library's public API. Each part imports only those above
     failures.py     distinguishes a failure of the rules from Ctrl+C and cancellation
     codes.py        compares typed codes, tickets and names
     values/         checks values against their annotations, and converts them to plain data
+    objects/        stores a state that consists of the game's own objects
     protocol/       what members exchange and store: commands, answers, the room's state and its changes
     rules/          inspects and calls the author's game, and fits a saved room to edited rules
     player/         sends a player's calls, and publishes the state to the player's threads
@@ -69,6 +70,7 @@ from failover.rooms.game import (
     timer,
 )
 from failover.rooms.local import LocalRoom
+from failover.rooms.objects.declarations import adapter, transient
 from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
 from failover.rooms.reply import Reply
 from failover.rooms.room import Room
@@ -102,6 +104,7 @@ __all__ = [
     "SplitEnded",
     "StateChanged",
     "action",
+    "adapter",
     "create_room",
     "join_room",
     "list_rooms",
@@ -111,4 +114,5 @@ __all__ = [
     "resume_room",
     "saved_rooms",
     "timer",
+    "transient",
 ]

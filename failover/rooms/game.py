@@ -340,7 +340,8 @@ class Game(Generic[State]):
     The state is a dataclass, a dict or a list. It can contain dataclasses, named tuples, typed dicts, enums,
     flags, lists, tuples, sets, dicts, `collections.Counter`, `defaultdict`, `deque`, str, bytes, int, float, bool,
     None and unions of these. It is checked against its annotations after every change. Each field is stored
-    separately, so an object that is in two fields becomes two objects, and causes a warning.
+    separately, so an object that is in two fields becomes two objects, and causes a warning. To keep other
+    classes, subclasses and shared objects, set `state_types`.
 
     Only the host runs `setup`, the moves, the timers and the `on_...` hooks, and the other computers receive the
     changes. These methods can therefore use any Python, including `random` and `time`. If the host fails before a
@@ -359,7 +360,15 @@ class Game(Generic[State]):
     """How many people may watch without a seat. Seats and spectators together are limited to 28."""
     join_in_progress: ClassVar[bool] = False
     """Whether a player can take a free seat during a match; see `on_join`."""
-    lobby_type: ClassVar[Any] = None
+    state_types: ClassVar[Sequence[object] | None] = None
+    """The modules, packages and classes of which the state consists, such as `[model, pygame.sprite]`.
+
+    With this list, the state keeps its objects as they are, with subclasses, shared references and cycles, and
+    needs no annotations. The list can also hold functions, `adapter(...)`, `transient(...)`, and dicts that give
+    names to constants or former names to classes. It does not affect the lobby, events or a move's arguments.
+    """
+    # Pyright would not match `lobby_type` and `live_type` to `GameTypes` if they were declared as ClassVar.
+    lobby_type: Any = None
     """The class of a second state that lasts as long as the room, for teams, options or a running score.
 
     Use a dataclass whose fields all have defaults. The rules reach the instance as `ctx.lobby`, and everyone sees
@@ -367,7 +376,7 @@ class Game(Generic[State]):
     """
     event_type: ClassVar[Any] = Any
     """The type of the values for `ctx.emit`, such as `Played | Drew | str`. The default allows any plain data."""
-    live_type: ClassVar[Any] = Any
+    live_type: Any = Any
     """The type of the values for `Room.publish`, such as a `Position`. The default allows any plain data."""
     guests: ClassVar[bool] = False
     """Whether people can join from a phone's browser, at `Room.url`. Each computer then opens a TCP port."""
@@ -398,6 +407,9 @@ class Game(Generic[State]):
 
         You need no migration to add a field with a default, to remove a field, to add or reorder the alternatives
         of a union, or to change a move.
+
+        If the room was saved with `state_types`, `state` consists of objects of your current classes instead. They
+        have the attributes with which they were saved, and their transient attributes are not rebuilt yet.
         """
         return state
 
@@ -405,7 +417,7 @@ class Game(Generic[State]):
         """Do for the lobby what `migrate` does for the state of the match."""
         return lobby
 
-    def view(self, state: State, player: Player, /) -> Any:
+    def view(self, state: State, player: Player, /) -> State | Any:  # `Any` lets an override return any type
         """Return what `player` may see, which becomes `Room.view`. The default is the whole state.
 
         A view hides information only from an unmodified program. Every computer in the room stores the whole

@@ -37,7 +37,7 @@ class LocalRoom(Generic[State]):
     def __init__(
         self, game: type[Game[State]], players: Sequence[str], seed: int = 0, *, start: bool = True
     ) -> None:
-        self._schema = schema_of(game)
+        self._schema = schema_of(game).strict
         if not (game.min_players if start else 0) <= len(players) <= game.max_players:
             counts = " to ".join(map(str, sorted({game.min_players, game.max_players})))
             raise UsageError(f"the game needs {counts} players, got {len(players)}")

@@ -15,6 +15,7 @@ from failover import Context, MalformedBytes, WrongVersion
 from failover.rooms.codes import is_same_name
 from failover.rooms.legacy import snapshots as legacy_snapshots
 from failover.rooms.legacy.referee import LegacyReferee
+from failover.rooms.objects.encoding import STATE_MAX
 from failover.rooms.protocol.changes import (
     CHUNK_SIZE,
     NOT_APPLIED,
@@ -32,7 +33,7 @@ from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import CHANGES_VERSION, PROTOCOL_VERSION, version_refusal
 from failover.rooms.protocol.view import RoomView, Signal
 from failover.rooms.rules.calls import OnBug, log_bug
-from failover.rooms.rules.schema import STATE_MAX, Schema
+from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch, decode_untrusted, encode
 
 ROOM_SIZE_MAX = 4 * STATE_MAX

@@ -230,13 +230,13 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
             if player and player.is_ready:
                 self.text("ready", PANEL_X + PANEL_WIDTH, y, GOLD, anchor="right")
         self.text("Minutes + seconds per move", PANEL_X, 326, GRAY, size=10)
-        controls = {name: partial(room.send, Chess.choose_time_control, name) for name in TIME_CONTROLS}
+        controls = {name: lambda name=name: room.send(Chess.choose_time_control, name) for name in TIME_CONTROLS}
         self.buttons(272, controls, chosen=club.time_control)
         if me.is_spectator:
             self.buttons(BOARD_Y, {"Take a seat": room.take_seat, "Leave": self.leave})
             return
         self.text("Your color", PANEL_X, 250, GRAY, size=10)
-        colors = {color: partial(room.send, Chess.choose_color, color) for color in get_args(Color)}
+        colors = {color: lambda color=color: room.send(Chess.choose_color, color) for color in get_args(Color)}
         self.buttons(196, colors, chosen="White" if me.seat == white else "Black")
         ready = "Not ready" if me.is_ready else "Rematch" if room.match else "Ready"
         self.buttons(134, {ready: partial(room.ready, not me.is_ready)}, chosen="" if me.is_ready else ready)

@@ -65,7 +65,9 @@ def _container_to_json(value: Any, depth: int) -> Any:
         return sorted(
             items, key=lambda each: (each, "") if type(each) in (int, float) else (math.inf, dumps(each))
         )
-    raise Mismatch(f"is a {type(value).__name__}, which cannot be sent to a guest", "a value")
+    raise Mismatch(
+        f"is a {type(value).__name__}, which cannot be sent to a guest; use plain data or dataclasses", "a value"
+    )
 
 
 def _as_key(data: object) -> str:

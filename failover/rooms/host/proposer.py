@@ -187,7 +187,7 @@ class Proposer:
         self._room = room
         self._encoded = encoded
         if room.match:
-            self._schema.prepare(room)
+            self._schema.state.prepare(room)
         return index, reply
 
     async def _append(self, change: list[bytes], request: Request | None) -> int:

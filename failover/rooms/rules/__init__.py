@@ -2,11 +2,13 @@
 
 `Schema` is the entry point. Nothing here does I/O.
 
-    saved_types.py   a room's record of its layouts
-    schema.py        validates a game, and converts its state, moves and timers
-    actions.py       the moves that a player can make now
-    context.py       the `ctx` argument
-    calls.py         calls one method of the game
-    saved_calls.py   fits timers and guests' replies to edited types
-    migration.py     fits a saved state to edited rules
+    saved_types.py       a room's record of its layouts
+    annotated_store.py   stores the state by its annotations
+    object_store.py      stores the state as the game's own objects
+    schema.py            validates a game, and converts its state, moves and timers
+    actions.py           the moves that a player can make now
+    context.py           the `ctx` argument
+    calls.py             calls one method of the game
+    saved_calls.py       fits timers and guests' replies to edited types
+    migration.py         fits a saved state to edited rules
 """

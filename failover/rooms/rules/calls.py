@@ -60,19 +60,20 @@ class GameCaller:
         schema = self._schema
         room = replace(room, time=time)
         ctx = CallContext(schema, room, self._random, player)
+
+        def run(state: Any) -> tuple[RoomState, Plain | None]:
+            returned = getattr(schema.game, name)(state, ctx, **arguments)
+            value = move.dump_result(returned) if move else None
+            return ctx.finish(), value
+
         try:
             if name == "setup":
-                state = schema.game.setup(ctx)
-                schema.check_declared(state)
-                return schema.store(ctx.finish(), state), None
-            method = getattr(schema.game, name)
+                data = schema.state.create(lambda: schema.game.setup(ctx))
+                return schema.with_state(ctx.finish(), data), None
             if move is not None and move.is_lobby_move:
-                result = move.dump_result(method(ctx.lobby, ctx, **arguments))
-                return ctx.finish(), result
-            state = schema.load(room)
-            returned = method(state, ctx, **arguments)
-            value = move.dump_result(returned) if move else None
-            return schema.store(ctx.finish(), state), value
+                return run(ctx.lobby)
+            data, (finished, value) = schema.state.edit(room, run)
+            return schema.with_state(finished, data), value
         except InvalidMove:
             raise
         except BaseException as error:

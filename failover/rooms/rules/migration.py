@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Any, NamedTuple
 
 from failover import WrongVersion
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
 from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.annotated_store import OnDrop
 from failover.rooms.rules.saved_calls import SavedCalls
 from failover.rooms.rules.saved_types import saved_layout
 from failover.rooms.rules.schema import Schema
@@ -25,25 +27,44 @@ class _Part(NamedTuple):
     migrate: str
     """The name of the game's method that converts this part."""
     data: bytes
-    shape: str
-    converter: Converter
+    is_current: bool
+    """Whether it was stored under the types that the game has now."""
     load: Callable[..., Any]
+    convert: Callable[[RoomState, Callable[[Any], Any], OnDrop], Any]
     store: Callable[[RoomState, object], RoomState]
 
 
 def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
     if room.match:
-        yield _Part("state", "migrate", room.game, room.shape, schema.state, schema.load, schema.store)
+        yield _Part(
+            "state",
+            "migrate",
+            room.game,
+            room.shape == schema.state.shape,
+            schema.load,
+            schema.state.migrate,
+            schema.store,
+        )
     if schema.lobby is not None:
         yield _Part(
             "lobby",
             "migrate_lobby",
             room.lobby,
-            room.lobby_shape,
-            schema.lobby,
+            room.lobby_shape == schema.lobby.shape,
             schema.load_lobby,
+            partial(_convert_lobby, schema.lobby),
             schema.store_lobby,
         )
+
+
+def _convert_lobby(converter: Converter, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
+    layout = saved_layout(room, converter, room.lobby_shape, room.lobby)
+    return converter.adapt(convert(converter.thaw(decode_untrusted(room.lobby), layout)), on_drop)
+
+
+def _run_migrate(method: Callable[[Any, int], Any], version: int, data: Any) -> Any:
+    returned = method(data, version)
+    return data if returned is None else returned
 
 
 def migrated(schema: Schema, room: RoomState) -> RoomState:
@@ -56,7 +77,7 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
     parts = list(_parts(schema, room))
     calls = _calls(schema, room)
     is_current = (room.version, room.shape, room.types) == (game.version, schema.state.shape, calls.new_types())
-    if is_current and all(part.shape == part.converter.shape for part in parts):
+    if is_current and all(part.is_current for part in parts):
         return room
     check_readable(schema, room, allows_older=True)
     updated = calls.converted()
@@ -65,10 +86,8 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
     for part in parts:
         try:
             if _needs_migrate(schema, room, part):
-                layout = saved_layout(room, part.converter, part.shape, part.data)
-                data = part.converter.thaw(decode_untrusted(part.data), layout)
-                returned = getattr(game, part.migrate)(data, room.version)
-                value = part.converter.adapt(data if returned is None else returned, dropped.append)
+                convert = partial(_run_migrate, getattr(game, part.migrate), room.version)
+                value = part.convert(room, convert, dropped.append)
             else:
                 value = part.load(room, dropped.append)
             updated = part.store(updated, value)
@@ -98,7 +117,7 @@ def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = Fals
     if 0 < room.version < version and not allows_older:
         raise WrongVersion(f"{versions} The other players must update the game.")
     for part in _parts(schema, room):
-        if part.shape != part.converter.shape and not _needs_migrate(schema, room, part):
+        if not part.is_current and not _needs_migrate(schema, room, part):
             try:
                 part.load(room)
             except Mismatch as error:

@@ -58,7 +58,7 @@ class SavedCalls:
     def new_types(self) -> str:
         """Return the value of `RoomState.types` after the migration."""
         schema = self._schema
-        converters = [schema.state]
+        converters = []
         if schema.lobby is not None:
             converters.append(schema.lobby)
         for method in schema.methods["timer"].values():
@@ -70,6 +70,7 @@ class SavedCalls:
                 stale_events = self._room.event_count
         # A lobby or a timer that these rules lack stays in the room, so its layout stays too.
         layouts = self._saved.layouts | {each.name: each.layout for each in converters}
+        layouts["state"] = schema.state.layout
         return SavedTypes(schema.game.version, stale_events, layouts).dump()
 
     def _timer(self, timer: Timer, trusts_positions: bool) -> Timer | None:
@@ -124,7 +125,7 @@ class SavedCalls:
         room = self._room
         if room.is_legacy:
             return {}
-        state = find_undo(self._schema.state.layout, room.shape, room.game)
+        state = find_undo(self._schema.state.converter.layout, room.shape, room.game)
         if state is None or self._schema.lobby is None or not room.lobby:
             return state
         lobby = find_undo(self._schema.lobby.layout, room.lobby_shape, room.lobby)

@@ -6,28 +6,23 @@ import dataclasses
 import enum
 import functools
 import inspect
-import re
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TypeVar
 
 from failover import UsageError
-from failover.logs import player_logger
 from failover.rooms.game import DURING_MATCH, ROLE, Game
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import GAME_VERSION_MAX
+from failover.rooms.rules.annotated_store import AnnotatedStore, SharingWarnings
+from failover.rooms.rules.object_store import ObjectStore, annotated_store_for, listed_types
 from failover.rooms.rules.saved_types import saved_layout
 from failover.rooms.values.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
-from failover.rooms.values.encoder import CachingEncoder
-from failover.rooms.values.shapes import NeedsAnnotation
-
-log = player_logger()
+from failover.rooms.values.shapes import NeedsAnnotation, too_large
 
 PAYLOAD_MAX = 60_000
 """The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""
-STATE_MAX = 10_000_000
-"""The size limit, in bytes, for the encoded state."""
 LOBBY_MAX = 1_000_000
 LIVE_MAX = 500
 """The size limit for a live value, which keeps eight players at 60 Hz near the rate limit of their messages."""
@@ -69,7 +64,7 @@ class Method:
         data = encode(plain)
         if len(data) > PAYLOAD_MAX:
             largest = max(plain, key=lambda name: len(encode(plain[name])))
-            raise _too_large(f"{self.name}: {largest}", len(data))
+            raise too_large(f"{self.name}: {largest}", len(data), PAYLOAD_MAX)
         return data
 
     def decode_arguments_untrusted(self, data: bytes) -> dict[str, Any]:
@@ -90,7 +85,7 @@ class Method:
         """Check a move's return value, and convert it to plain data. Raises Mismatch."""
         plain = self.result.dump(value)
         if plain is not None and (size := len(encode(plain))) > PAYLOAD_MAX:
-            raise _too_large(f"{self.name}: the return value", size)
+            raise too_large(f"{self.name}: the return value", size, PAYLOAD_MAX)
         return plain
 
 
@@ -120,21 +115,16 @@ class Message:
 class Schema:
     """Everything that a room needs to know about a game. Use `schema_of` to get one."""
 
-    def __init__(self, kind: type[Game[Any]], is_legacy: bool = False) -> None:
+    def __init__(self, kind: type[Game[Any]], is_legacy: bool = False, *, is_strict: bool = False) -> None:
         _check_attributes(kind)
         self._is_legacy = is_legacy
         self.game = kind()
-        self._state_type = _state_type(kind)
-        self.state = Converter(self._state_type, "state", is_legacy=is_legacy)
+        self.state = _new_store(kind, is_legacy, is_strict)
         lobby_type = _declared_type(kind, "lobby_type")
         self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
         self.event = Message(kind, "event_type", "event", PAYLOAD_MAX)
         self.live = Message(kind, "live_type", "live", LIVE_MAX)
-        self._last: tuple[bytes, Plain] = b"", Plain(None)
-        """The state that was last stored or loaded, in both forms, which spares the host decoding it."""
-        self._spares: dict[tuple[int, str], tuple[bytes, Any]] = {}
-        self._encoder = CachingEncoder()
-        self._reported: set[str] = set()
+        self._warnings = SharingWarnings(kind)
         self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
         """The game's moves and timers, by role and name."""
         for name, function in inspect.getmembers(kind, inspect.isfunction):
@@ -155,6 +145,11 @@ class Schema:
         """The schema for protocol 1, which checks less."""
         return self if self._is_legacy else Schema(type(self.game), is_legacy=True)
 
+    @functools.cached_property
+    def strict(self) -> Schema:
+        """The schema for tests, which checks more; see `ObjectStore`."""
+        return Schema(type(self.game), is_strict=True) if isinstance(self.state, ObjectStore) else self
+
     def qualified(self, name: str) -> str:
         """Return the name of one of the game's methods, with its class."""
         return f"{type(self.game).__name__}.{name}"
@@ -163,15 +158,7 @@ class Schema:
         """Return a copy of the game's state. Raises Mismatch if it was written by rules that differ too much."""
         if room.is_legacy and not self._is_legacy:
             return self.legacy.load(room, on_drop)
-        if (spare := self._spares.pop((id(room.game), room.shape), None)) is not None:
-            return spare[1]
-        if (last := self._last)[0] != room.game:
-            last = self._last = room.game, decode_untrusted(room.game)
-        if room.shape == self.state.shape:
-            return self.state.copy(last[1])
-        layout = saved_layout(room, self.state, room.shape, room.game)
-        # A snapshot of protocol 1 has no digest, and such a room requires unchanged rules.
-        return self.state.restore(last[1], layout, on_drop, trusts_positions=room.is_legacy)
+        return self.state.load(room, on_drop)
 
     def load_lobby(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
         """Return a copy of the lobby, like `load`. Raises UsageError if the game has none."""
@@ -187,47 +174,22 @@ class Schema:
     def store_lobby(self, room: RoomState, lobby: object) -> RoomState:
         """Return the room with a new lobby. Raises Mismatch if that cannot be stored."""
         assert self.lobby is not None
-        data = _encode_within(self.lobby.dump(lobby, self._report_shared), "lobby", LOBBY_MAX)
+        data = _encode_within(self.lobby.dump(lobby, self._warnings.report), "lobby", LOBBY_MAX)
         return dataclasses.replace(room, lobby=data, lobby_shape=self.lobby.shape)
-
-    def prepare(self, room: RoomState) -> None:
-        """Make the copy for the next `load` of this state now, while the host is waiting for the disk anyway."""
-        # The value keeps the bytes alive, so their id stays unique. Hashing them instead would take too long.
-        with suppress(Mismatch):  # the call that needs the state reports this
-            self._spares = {(id(room.game), room.shape): (room.game, self.load(room))}
 
     def store(self, room: RoomState, state: object) -> RoomState:
         """Return the room with a new state of the game. Raises Mismatch if that cannot be stored."""
-        plain = self.state.dump(state, self._report_shared)
-        data = self._encoder.encode(plain)
-        if len(data) > STATE_MAX and not self._is_legacy:
-            raise _too_large("state", len(data), STATE_MAX)
-        self._last = data, plain
-        return dataclasses.replace(room, game=data, shape=self.state.shape)
+        return self.with_state(room, self.state.dump(state))
 
-    def _report_shared(self, first: str, second: str) -> None:
-        if (fields := re.sub(r"\[\d+\]", "[]", f"{first} {second}")) not in self._reported:
-            self._reported.add(fields)
-            log.warning(
-                "%s and %s of %s are the same object, but each field is stored separately, so a later change to "
-                "one will not affect the other; store an index or a key, or make a copy",
-                first,
-                second,
-                type(self.game).__name__,
-            )
+    def with_state(self, room: RoomState, data: bytes) -> RoomState:
+        """Return the room with a state that `self.state` has encoded."""
+        return dataclasses.replace(room, game=data, shape=self.state.shape)
 
     def timer_arguments(self, timer: Timer) -> dict[str, Any] | None:
         """Return the arguments for a timer's method, or None if the rules have no method that accepts them."""
         with suppress(KeyError, TypeError, Mismatch):
             return self.methods["timer"][timer.name].adapt_arguments(timer.arguments)
         return None
-
-    def check_declared(self, state: object) -> None:
-        """Raise UsageError if `setup` returned a dataclass, but the game does not declare its state type."""
-        if self._state_type is Any and dataclasses.is_dataclass(state):
-            game = type(self.game).__name__
-            kind = type(state).__name__
-            raise UsageError(f"the state is a {kind}, which must be declared: write `class {game}(Game[{kind}])`")
 
     def find(self, role: str, function: object) -> Method:
         """Return the move or timer for a bound or unbound method. Raises UsageError if it lacks the decorator."""
@@ -268,6 +230,16 @@ def _check_attributes(kind: type[Game[Any]]) -> None:
         raise UsageError(f"{name}.run_on_host must be async; write `async def run_on_host(self, host)`")
 
 
+def _new_store(kind: type[Game[Any]], is_legacy: bool, is_strict: bool) -> AnnotatedStore | ObjectStore:
+    annotation = _state_type(kind)
+    entries = listed_types(kind)
+    if entries is None:
+        return AnnotatedStore(kind, annotation, is_legacy=is_legacy)
+    if is_legacy:
+        return annotated_store_for(kind, annotation, is_legacy=True)
+    return ObjectStore(kind, annotation, entries, is_strict=is_strict)
+
+
 def _state_type(kind: type[Game[Any]]) -> Any:
     """Return the `X` in `Game[X]`, or else the return annotation of `setup`."""
     for ancestor in kind.__mro__:
@@ -306,8 +278,4 @@ def _encode_within(plain: Any, name: str, limit: int) -> bytes:
                 name = f"{name}.{key:.40}"
             case _:
                 break
-    raise _too_large(name, len(data), limit)
-
-
-def _too_large(name: str, size: int, limit: int = PAYLOAD_MAX) -> Mismatch:
-    return Mismatch(f"is too large: {size:,} bytes, and the limit is {limit:,}", name)
+    raise too_large(name, len(data), limit)

@@ -29,10 +29,12 @@ from failover.rooms.values.adapting import Adapter
 from failover.rooms.values.bulk import bulk_converter, has_slots
 from failover.rooms.values.labels import labeled
 from failover.rooms.values.layouts import Layout, layout_of
+from failover.rooms.values.mismatches import find_mismatches
 from failover.rooms.values.shapes import (
     ANY,
     ATOMS,
     DEPTH_MAX,
+    IsSubclass,
     Mismatch,
     NeedsAnnotation,
     Plain,
@@ -67,6 +69,7 @@ class Converter:
 
     def __init__(self, annotation: Any, name: str, is_legacy: bool = False) -> None:
         self.name = name
+        self._is_legacy = is_legacy
         try:
             self.root = parse(annotation, is_legacy=is_legacy)
         except Mismatch as error:
@@ -89,12 +92,18 @@ class Converter:
         try:
             plain = Plain(self._dump(value, 0))
         except Mismatch as error:
-            raise error.inside(self.name) from None
+            raise self._explained(error.inside(self.name)) from None
         if self._checks_dumps:
             self.copy(self._build(decode_untrusted, encode(plain)))
         if on_shared is not None:
             report_shared(self.root, value, self.name, on_shared)
         return plain
+
+    def problems(self, value: Any) -> list[Mismatch]:
+        """Return every way in which `value` differs from the annotation, once for each field."""
+        return [
+            self._explained(each) for each in find_mismatches(self._dumper.compile, self.root, value, self.name)
+        ]
 
     def load(self, data: object) -> Any:
         """Build a new value from plain data. Raises Mismatch if the data does not match the annotation."""
@@ -141,6 +150,12 @@ class Converter:
         for path in adapter.dropped.values():
             on_drop(path)
         return value
+
+    def _explained(self, error: Mismatch) -> Mismatch:
+        if not isinstance(error, IsSubclass) or self._is_legacy:  # the messages of protocol 1 are replicated
+            return error
+        problem = f"{error.problem}, which is a subclass; the annotation must name it exactly, or in a union"
+        return IsSubclass(problem, error.path, is_about_objects=True)
 
     def _has_positions(self, saved: Layout | None) -> bool:
         return self.layout.has_positions or (saved is not None and saved.has_positions)
@@ -279,7 +294,7 @@ class _Compiler:
 
         def dump(value: Any, depth: int) -> str:
             if type(value) is not kind:
-                raise wrong(f"a {kind.__name__}", value)
+                raise wrong(f"a {kind.__name__}", value, kind)
             names, unnamed = [name for name, bit in bits.items() if value.value & bit], value.value & ~named
             return "|".join([*names, str(unnamed)] if unnamed else names)
 
@@ -308,7 +323,7 @@ class _Compiler:
                     return index, convert(value, depth)
                 except Mismatch:
                     continue
-            raise wrong(wanted, value)
+            raise wrong(wanted, value, *(each.cls for each in shape.items))
 
         def load(data: Any, depth: int) -> Any:
             match data:
@@ -334,7 +349,7 @@ class _Compiler:
 
         def convert(value: Any, depth: int) -> list[Any]:
             if type(value) is not list and type(value) is not tuple:
-                raise wrong("a list", value)
+                raise wrong("a list", value, list)
             return convert_items(value, depth, _INDEXES)
 
         return convert
@@ -344,7 +359,7 @@ class _Compiler:
 
         def convert(value: Any, depth: int) -> tuple[Any, ...]:
             if type(value) not in (list, tuple) or len(value) != len(converts):
-                raise wrong(f"a tuple of {len(converts)} items", value)
+                raise wrong(f"a tuple of {len(converts)} items", value, tuple)
             pairs = zip(converts, value, strict=True)
             return tuple(_convert_items(lambda pair, depth: pair[0](pair[1], depth), pairs, depth))
 
@@ -363,9 +378,9 @@ class _Compiler:
 
         def dump(value: Any, depth: int) -> Any:
             if type(value) is not kind:
-                raise wrong(f"a {kind.__name__}", value)
+                raise wrong(f"a {kind.__name__}", value, kind)
             if getattr(value, "maxlen", None) is not None:
-                raise Mismatch("is a deque with a maxlen, which cannot be stored")
+                raise Mismatch("is a deque with a maxlen, which cannot be stored", is_about_objects=True)
             if arguments and value.default_factory is not arguments[0]:
                 raise Mismatch("must use the type of its values as its default, as in defaultdict(list)")
             return convert(plain_kind(value), depth)
@@ -377,7 +392,7 @@ class _Compiler:
 
         def dump(value: Any, depth: int) -> tuple[Any, ...]:
             if type(value) not in (set, frozenset):
-                raise wrong("a set", value)
+                raise wrong("a set", value, set, frozenset)
             return tuple(sorted(convert_list(list(value), depth), key=encode))  # set order varies by process
 
         return (lambda data, depth: hashed(kind, convert_list(data, depth))) if self._is_loading else dump
@@ -387,11 +402,13 @@ class _Compiler:
 
         def convert(value: Any, depth: int) -> dict[Any, Any]:
             if type(value) is not dict and not (self._is_loading and isinstance(value, abc.Mapping)):
-                raise wrong("a dict", value)
+                raise wrong("a dict", value, dict)
             try:
                 keys = convert_keys(list(value), depth, _INDEXES)
             except Mismatch as error:
-                raise type(error)(f"has a key that {error.problem}") from None
+                raise type(error)(
+                    f"has a key that {error.problem}", is_about_objects=error.is_about_objects
+                ) from None
             items = zip(keys, convert_items(list(value.values()), depth, value), strict=True)
             result: dict[Any, Any] = hashed(dict, items)
             return result
@@ -422,7 +439,7 @@ class _Compiler:
 
         def dump(value: Any, depth: int) -> dict[str, Any]:
             if type(value) is not kind:
-                raise wrong(f"a {kind.__name__}", value)
+                raise wrong(f"a {kind.__name__}", value, kind)
             values = getattr(value, "__dict__", {})
             if values.keys() != name_set:  # slots and the defaults of `init=False` fields are not in `__dict__`
                 values = {name: getattr(value, name) for name in names if hasattr(value, name)} | values
@@ -452,7 +469,7 @@ class _Compiler:
 
         def convert(value: Any, depth: int) -> dict[str, Any]:
             if type(value) is not dict and not (self._is_loading and isinstance(value, abc.Mapping)):
-                raise wrong("a dict", value)
+                raise wrong("a dict", value, dict)
             check_depth(depth)
             if not required <= value.keys():
                 raise Mismatch("is missing", f"[{min(required - value.keys())!r}]")
@@ -517,9 +534,10 @@ class _Compiler:
             return cbor2.CBORTag(_SET_TAG, tuple(sorted(_convert_items(convert, value, depth), key=encode)))
         if dataclasses.is_dataclass(value) or isinstance(value, enum.Enum | tuple | dict | deque | frozenset):
             raise NeedsAnnotation(
-                f"is a {kind.__name__}, which can be stored only where an annotation names that type"
+                f"is a {kind.__name__}, which can be stored only where an annotation names that type",
+                is_about_objects=True,
             )
-        raise Mismatch(f"is a {kind.__name__}, which cannot be stored")
+        raise Mismatch(f"is a {kind.__name__}, which cannot be stored", is_about_objects=True)
 
 
 def _atom(kind: type) -> Convert:
@@ -528,14 +546,16 @@ def _atom(kind: type) -> Convert:
             return value
         if kind is float and type(value) is int and value.bit_length() < 1000:
             return float(value)
-        raise wrong("None" if kind is type(None) else "an int" if kind is int else f"a {kind.__name__}", value)
+        raise wrong(
+            "None" if kind is type(None) else "an int" if kind is int else f"a {kind.__name__}", value, kind
+        )
 
     return convert
 
 
 def _convert_str(value: Any, depth: int) -> str:
     if type(value) is not str:
-        raise wrong("a str", value)
+        raise wrong("a str", value, str)
     if not value.isascii():
         try:
             value.encode()

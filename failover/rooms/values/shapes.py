@@ -37,13 +37,31 @@ _QUALIFIERS = ("Annotated", "Final", "ReadOnly", "Required", "NotRequired")
 class Mismatch(UsageError):
     """A value does not match its annotation, or an annotation is not supported. The message names the field."""
 
-    def __init__(self, problem: str, path: str = "") -> None:
+    def __init__(self, problem: str, path: str = "", *, is_about_objects: bool = False) -> None:
         super().__init__(f"{path} {problem}")
         self.problem, self.path = problem, path
+        self.is_about_objects = is_about_objects
+        """Whether the value exceeds what annotations can describe, rather than being a likely mistake."""
 
     def inside(self, parent: str) -> Mismatch:
         """Return the same error, with `parent` prepended to the path of the field."""
-        return type(self)(self.problem, parent + self.path)
+        error = type(self)(self.problem, parent + self.path)
+        vars(error).update(vars(self), path=error.path)
+        return error
+
+
+class UnsupportedType(Mismatch):
+    """An annotation names a type that cannot be stored."""
+
+    cls: Any = None
+
+
+class TooDeep(Mismatch):
+    """A value is nested too deeply, or contains itself."""
+
+
+class IsSubclass(Mismatch):
+    """A value is an instance of a subclass of its annotation."""
 
 
 class NeedsAnnotation(Mismatch):
@@ -192,7 +210,7 @@ class _Parser:
 
 def _dict(cls: type, arguments: tuple[Any, ...], items: list[Shape]) -> Shape:
     if items[0].kind == "dataclass":
-        raise Mismatch("has a dataclass as its key type, which cannot be stored; use a tuple")
+        raise UnsupportedType("has a dataclass as its key type, which cannot be stored; use a tuple")
     if cls is not defaultdict:
         return Shape("dict", cls, items)
     if not arguments:
@@ -238,10 +256,12 @@ def _qualifier(annotation: Any) -> str | None:
 
 
 def _unsupported(annotation: Any) -> Mismatch:
-    return Mismatch(
+    error = UnsupportedType(
         f"has the type {getattr(annotation, '__name__', annotation)}, which cannot be stored; use a "
         "dataclass, an enum, list, tuple, set, dict, str, bytes, int, float, bool or None"
     )
+    error.cls = typing.get_origin(annotation) or annotation
+    return error
 
 
 def type_hints(annotated: Any, *, include_extras: bool = False) -> dict[str, Any]:
@@ -257,7 +277,7 @@ def type_hints(annotated: Any, *, include_extras: bool = False) -> dict[str, Any
 def check_depth(depth: int) -> None:
     """Raise Mismatch if a value at this depth may not contain others."""
     if depth >= DEPTH_MAX:
-        raise Mismatch(f"is nested more than {DEPTH_MAX} levels deep, or contains itself")
+        raise TooDeep(f"is nested more than {DEPTH_MAX} levels deep, or contains itself", is_about_objects=True)
 
 
 def hashed(cls: type, items: Iterable[Any]) -> Any:
@@ -268,8 +288,24 @@ def hashed(cls: type, items: Iterable[Any]) -> Any:
         raise Mismatch("has a key or set item that is not hashable") from None
 
 
-def wrong(wanted: str, value: object) -> Mismatch:
-    """Return the error for a value of the wrong type."""
+def wrong(wanted: str, value: object, *classes: Any) -> Mismatch:
+    """Return the error for a value of the wrong type. `classes` are the ones that were expected."""
+    if type(value) is not bool and any(base in classes for base in type(value).__mro__[1:]):
+        return IsSubclass(f"must be {wanted}, got {type(value).__name__}", is_about_objects=True)
     # Show only simple values. The repr of another object may contain its address, which differs between members.
     is_simple = type(value) in (type(None), bool, float, str) or (type(value) is int and value.bit_length() < 64)
     return Mismatch(f"must be {wanted}, got {f'{value!r:.40}' if is_simple else type(value).__name__}")
+
+
+def too_large(name: str, size: int, limit: int) -> Mismatch:
+    """Return the error for a value whose encoding exceeds a limit."""
+    return Mismatch(f"is too large: {size:,} bytes, and the limit is {limit:,}", name)
+
+
+def combined(name: str, problems: list[Mismatch], advice: str = "") -> Mismatch:
+    """Return one error that lists all the problems of a value, followed by any advice."""
+    if len(problems) == 1:
+        only = problems[0]
+        return Mismatch(f"{only.problem}. {advice}", only.path) if advice else only
+    lines = [f"has {len(problems)} problems:", *(f"  - {each}" for each in problems), advice]
+    return Mismatch("\n".join(lines).rstrip(), name)

@@ -10,7 +10,7 @@ from tests.support.paths import ROOT
 
 
 def test_the_benchmarks_of_single_components_report_results(tmp_path):
-    names = ("core", "log-length", "net-cost", "full-machines")
+    names = ("core", "log-length", "net-cost", "full-machines", "objects")
     command = (sys.executable, "-m", "tests.tools.benchmarks", *names, "--quick", "--json", tmp_path / "rows.json")
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

@@ -6,7 +6,6 @@ import itertools
 import re
 import subprocess
 import sys
-from collections import defaultdict
 from pathlib import Path
 
 import psutil
@@ -14,7 +13,7 @@ import pytest
 
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
-from tests.system.processes.support.example_runner import Programs
+from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
@@ -24,47 +23,6 @@ EXAMPLES = ROOT / "docs" / "examples"
 
 def blocks(page: str) -> list[str]:
     return re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
-
-
-class Terminals(Programs):
-    """Copies of one game. Waiting for the output of one copy never skips the lines of another."""
-
-    def __init__(self, script: Path) -> None:
-        super().__init__(script)
-        self.lines: dict[int, list[str]] = defaultdict(list)
-        self.read: dict[int, int] = defaultdict(int)
-
-    def expect(self, number: int, pattern: str, *, anywhere: bool = False) -> re.Match[str]:
-        """Wait for a line after the previous match of this program, or anywhere in its output."""
-
-        def find() -> re.Match[str] | None:
-            while not self.printed.empty():
-                sender, line = self.printed.get()
-                self.lines[sender].append(line)
-            for at in range(0 if anywhere else self.read[number], len(self.lines[number])):
-                if match := re.search(pattern, self.lines[number][at]):
-                    self.read[number] = self.read[number] if anywhere else at + 1
-                    return match
-            return None
-
-        return wait_for(find, lambda: f"{pattern!r} from program {number}: {dict(self.lines)}")
-
-    def gather(self, *names: str) -> str:
-        """Start one program per name, and return the code of their room."""
-        code: list[str] = []
-        for number, name in enumerate(names):
-            self.start(name, *code)
-            printed = self.expect(number, r"Room code: (\S*)")[1]
-            code = code or [printed]
-        return code[0]
-
-    def kill_host(self, observer) -> int:
-        """Kill the host, wait until the others have noticed, and return its number."""
-        host = observer.wait_for_host()
-        survivors = self.kill(host.pid)
-        for number in survivors:
-            self.expect(number, "is now the host", anywhere=True)
-        return next(number for number, program in self.running.items() if program.pid == host.pid)
 
 
 @pytest.fixture
@@ -216,6 +174,7 @@ GUIDES = (
     "host-migration",
     "joining",
     "lobby-and-events",
+    "own-classes",
     "real-time",
     "saved-games",
     "testing",
@@ -224,7 +183,9 @@ GUIDES = (
 
 
 @pytest.mark.parametrize(("program", "output"), list(samples(*GUIDES)))
-def test_the_guide_prints_what_it_shows(tutorial, program, output):
+def test_the_guide_prints_what_it_shows(tutorial, program, output, monkeypatch):
+    monkeypatch.setenv("PYGAME_HIDE_SUPPORT_PROMPT", "1")
+    (tutorial / "model.py").write_text(blocks("docs/rooms/own-classes.md")[0], encoding="utf-8")
     (tutorial / "sticks.py").write_text(blocks("docs/rooms/lobby-and-events.md")[0], encoding="utf-8")
     assert run(tutorial, "-W", "error", "-c", program) == output
 

@@ -95,3 +95,44 @@ def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(
     )
     assert done.stdout.startswith("Guess!\nRoom code: ") and done.stdout.endswith("Higher.\nMy page\n")
     assert (program.parent / "_internal/failover/rooms/guests/web/index.html").is_file()
+
+
+WALKER = """
+import pygame
+
+from failover.rooms import Game, create_room, move, resume_room, saved_rooms
+
+
+class World:
+    def __init__(self):
+        self.rect = pygame.Rect(0, 0, 1, 1)
+
+
+class Walk(Game[World]):
+    id, min_players, state_types = "org.example.walk", 1, [World]
+
+    def setup(self, ctx):
+        return World()
+
+    @move
+    def step(self, world, ctx):
+        world.rect.x += int(open("maps/map0").read())
+
+
+saved = saved_rooms(Walk)
+with resume_room(Walk, saved[0]) if saved else create_room(Walk, name="Ada") as room:
+    room.ready()
+    room.send(Walk.step).result()
+    print("at", room.view.rect.x)
+"""
+
+
+def test_a_packed_game_opens_relative_paths_and_resumes_the_objects_of_its_script(tmp_path):
+    (tmp_path / "walk.py").write_text(WALKER)
+    (tmp_path / "maps").mkdir()
+    (tmp_path / "maps" / "map0").write_text("21")
+    environment = environment_without_python(tmp_path) | {"FAILOVER_ROOMS": str(tmp_path / "rooms")}
+    assert "at 21" in run(sys.executable, "walk.py", cwd=tmp_path, env=environment)
+    program = pack_and_unpack(tmp_path, "walk.py", "--data", "maps") / "walk"
+    shutil.rmtree(tmp_path / "maps")
+    assert "at 42" in run(program, cwd=tmp_path, env=environment)

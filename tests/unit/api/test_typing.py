@@ -1,9 +1,12 @@
 """A type checker infers the type of a game's state, and catches mistakes such as a misspelled option."""
 
 import importlib.util
+import json
 import re
+import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -72,10 +75,11 @@ def test_mypy_infers_the_state_type_and_reports_mistakes(tmp_path):
     assert [words for words in wanted if words not in said.replace("builtins.", "")] == [], said
 
 
+MISTAKEN_LINES = ("9", "10", "11", "15", "24")
 ROOM_MISTAKES = """
 from eights import Card, Eights
 
-from failover.rooms import GameContext, LocalRoom, create_room
+from failover.rooms import Game, GameContext, LocalRoom, create_room
 
 room = create_room(Eights, name="Ada")
 reveal_type(room.view)
@@ -87,12 +91,20 @@ LocalRoom(Eights, ["Ada", "Ben"]).send(0, Eights.draw, 1)
 
 def restart(game: Eights, ctx: GameContext) -> None:
     ctx.start_timer(game.out_of_time, 30, "extra")
+
+
+class Open(Game[Card]):
+    state_types = [Card]
+
+
+if card := create_room(Open, name="Ada").view:
+    print(card.suit)
+    print(card.siut)
 """
 
 
 @pytest.mark.slow
-def test_mypy_accepts_the_room_examples_and_catches_wrong_arguments_to_a_move(tmp_path, require):
-    require(importlib.util.find_spec("pygame") is not None, "needs pygame-ce")
+def test_mypy_accepts_the_room_examples_and_catches_wrong_arguments_to_a_move(tmp_path):
     root = ROOT
     examples = root / "docs" / "examples"
     tutorial = (root / "docs" / "rooms" / "tutorial.md").read_text(encoding="utf-8")
@@ -104,6 +116,36 @@ def test_mypy_accepts_the_room_examples_and_catches_wrong_arguments_to_a_move(tm
     command = [sys.executable, "-m", "mypy", "--strict", "--cache-dir", str(root / ".mypy_cache"), *files]
     said = subprocess.run(command, cwd=root, capture_output=True, text=True, check=False).stdout
     errors = re.findall(r"(\w+)\.py:(\d+): error", said)
-    assert errors == [("mistakes", line) for line in ("9", "10", "11", "15")], said
+    assert errors == [("mistakes", line) for line in MISTAKEN_LINES], said
     assert 'incompatible type "int"; expected "Card"' in said
     assert 'Revealed type is "eights.Seen | None"' in said
+
+
+def python_blocks(page):
+    return re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
+
+
+@pytest.mark.slow
+@pytest.mark.only_on("linux", reason="the result is the same on every platform")
+def test_pyright_accepts_the_examples_and_catches_the_same_mistakes(tmp_path, require):
+    require(bool(shutil.which("node") and importlib.util.find_spec("chess")), "needs Node.js and python-chess")
+    shutil.copytree(ROOT / "docs" / "examples", tmp_path, dirs_exist_ok=True)
+    rules, _, loop, additions = python_blocks("docs/rooms/tutorial.md")
+    model, ships = python_blocks("docs/rooms/own-classes.md")
+    files = {
+        "guess.py": python_blocks("README.md")[0],
+        "bids.py": f"{rules}\n{additions}",
+        "play.py": loop,
+        "model.py": model,
+        "ships.py": ships,
+        "cards/mistakes.py": ROOM_MISTAKES,
+        "pyrightconfig.json": json.dumps({"extraPaths": [str(ROOT / "failover" / "sidecar" / "clients")]}),
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text, encoding="utf-8")
+    command = [sys.executable, "-m", "pyright", "--outputjson", "--pythonpath", sys.executable]
+    output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False).stdout
+    errors = [each for each in json.loads(output)["generalDiagnostics"] if each["severity"] == "error"]
+    places = {(Path(each["file"]).stem, str(each["range"]["start"]["line"] + 1)) for each in errors}
+    assert places == {("mistakes", line) for line in MISTAKEN_LINES}, output
+    assert '"room.view" is "Seen | None"' in output.replace("\\", "")

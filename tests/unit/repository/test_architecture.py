@@ -81,6 +81,7 @@ PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # computer. The command supervisor and the watchdog are separate processes that run without the rest of the
 # library. Saved rooms get random file names, and expire by their files' modification times.
 # `ctx.random` inherits the methods of `random.Random`, but draws its numbers from `DeterministicRandom`.
+# A game's own `Random` is only stored, and the limit on loading a state concerns real processor time.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -94,6 +95,8 @@ KNOW_THE_WORLD = {
         "storage/file_location",
         "storage/scanned_files",
         "rooms/game",
+        "rooms/objects/deadline",
+        "rooms/objects/foreign",
         "rooms/saved",
         "service/command_supervisor",
         "net/sockets",

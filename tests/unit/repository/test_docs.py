@@ -35,6 +35,7 @@ SAMPLES = {
         "rooms/host-migration": 1,
         "rooms/joining": 1,
         "rooms/lobby-and-events": 3,
+        "rooms/own-classes": 2,
         "rooms/porting": 3,
         "rooms/real-time": 1,
         "rooms/saved-games": 1,

@@ -34,7 +34,7 @@ class Scenario:
         guests: int,
         splits: bool,
     ) -> None:
-        self.schema = schema_of(game)
+        self.schema = schema_of(game).strict
         if type(guests) is not int or guests < 0:
             raise UsageError(f"guests must be a number of phones, 0 or more, got {guests!r}")
         if guests and not has_guests(self.schema.game):

@@ -18,6 +18,7 @@ from tests.simulation.fuzz.targets import (
     cluster,
     datagrams,
     exchanges,
+    objects,
     outsiders,
     parsers,
     planted,
@@ -115,6 +116,7 @@ TARGETS = {
     "relay_parsers": Target(relay.parsers, relay.parser_seeds, 200),
     "relay_server": Target(relay.server, relay.server_seeds, 3_000, share=4),
     "relay_client": Target(relay.client, relay.client_seeds, 3_000, share=2),
+    "objects": Target(objects.run, objects.seeds, 8_000, share=4),
     "lister": Target(exchanges.lister, exchanges.lister_seeds, 6_000),
     "announcements": Target(exchanges.announcements, exchanges.announcement_seeds, 2_000),
 }

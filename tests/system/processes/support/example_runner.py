@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import queue
+import re
 import subprocess
 import sys
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S, wait_for
 
 
 class Programs:
@@ -61,3 +63,44 @@ class Programs:
             program.wait()
             if program.stdin is not None:
                 program.stdin.close()
+
+
+class Terminals(Programs):
+    """Copies of one game. Waiting for the output of one copy never skips the lines of another."""
+
+    def __init__(self, script: Path) -> None:
+        super().__init__(script)
+        self.lines: dict[int, list[str]] = defaultdict(list)
+        self.read: dict[int, int] = defaultdict(int)
+
+    def expect(self, number: int, pattern: str, *, anywhere: bool = False) -> re.Match[str]:
+        """Wait for a line after the previous match of this program, or anywhere in its output."""
+
+        def find() -> re.Match[str] | None:
+            while not self.printed.empty():
+                sender, line = self.printed.get()
+                self.lines[sender].append(line)
+            for at in range(0 if anywhere else self.read[number], len(self.lines[number])):
+                if match := re.search(pattern, self.lines[number][at]):
+                    self.read[number] = self.read[number] if anywhere else at + 1
+                    return match
+            return None
+
+        return wait_for(find, lambda: f"{pattern!r} from program {number}: {dict(self.lines)}")
+
+    def gather(self, *names: str) -> str:
+        """Start one program per name, and return the code of their room."""
+        code: list[str] = []
+        for number, name in enumerate(names):
+            self.start(name, *code)
+            printed = self.expect(number, r"Room code: (\S*)")[1]
+            code = code or [printed]
+        return code[0]
+
+    def kill_host(self, observer) -> int:
+        """Kill the host, wait until the others have noticed, and return its number."""
+        host = observer.wait_for_host()
+        survivors = self.kill(host.pid)
+        for number in survivors:
+            self.expect(number, "is now the host", anywhere=True)
+        return next(number for number, program in self.running.items() if program.pid == host.pid)

@@ -1,0 +1,22 @@
+"""Stores the state of a game that has `Game.state_types`, as a graph of its own objects.
+
+Stored bytes come from other players, so they only select from a `Catalog` that local code has built. Nothing here
+knows about rooms or the network. `write` and `read_untrusted` are the entry points.
+
+    declarations.py   adapter and transient, which authors put in `state_types`
+    encoding.py       the stored format, and its limits
+    classes.py        inspects Python classes
+    codecs.py         takes apart and rebuilds the built-in containers
+    foreign.py        codecs for the standard library's and pygame's values
+    arrays.py         codecs for NumPy
+    kinds.py          how the instances of one class are stored
+    catalog.py        the classes and constants that a game has listed
+    forms.py          checks stored names against the catalog
+    outside.py        notices changes to constants, globals and class attributes
+    problems.py       lists everything in a state that cannot be stored, with remedies
+    writer.py         encodes a state
+    deadline.py       limits the time for loading
+    graph.py          the objects under construction, and limits on their nesting
+    assembly.py       builds objects that depend on each other, in a workable order
+    reader.py         decodes a state
+"""

@@ -1,0 +1,56 @@
+"""Limits the processor time for loading a state.
+
+Most of the work is proportional to the size of the data, but hashing is not. Forged keys can all collide, and a
+`__hash__` that follows shared references can take exponential time.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from itertools import chain
+from typing import Any
+
+_CHUNK = 64
+
+
+class OutOfTime(BaseException):
+    """The deadline has passed. An `except Exception` in the game's code does not catch this."""
+
+
+class Deadline:
+    """Counts only this thread's processor time, so a busy or sleeping computer does not refuse a valid state."""
+
+    def __init__(self, seconds: float) -> None:
+        self._end = time.thread_time() + seconds
+        self._next_check = time.perf_counter() + seconds
+        """Reading the thread's time needs a system call, so this cheaper clock decides when to do it."""
+
+    def check(self, *_: object) -> None:
+        """Raise OutOfTime if the deadline has passed."""
+        if time.perf_counter() >= self._next_check:
+            left = self._end - time.thread_time()
+            if left <= 0:
+                raise OutOfTime
+            self._next_check = time.perf_counter() + left
+
+    def paced(self, items: list[Any], step: int = _CHUNK) -> Iterable[Any]:
+        """Return the items as an iterable that checks the deadline after every `step` of them."""
+        if len(items) <= step:
+            self.check()
+            return items
+        return chain.from_iterable(self.paced(items[at : at + step], step) for at in range(0, len(items), step))
+
+    @contextmanager
+    def enforced(self) -> Iterator[None]:
+        """Also check the deadline at every function call in this thread, unless a profiler is using that hook."""
+        if sys.getprofile() is not None:
+            yield
+            return
+        try:
+            sys.setprofile(self.check)
+            yield
+        finally:
+            sys.setprofile(None)

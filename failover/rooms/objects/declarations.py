@@ -1,0 +1,68 @@
+"""The entries of `Game.state_types` that are not modules, classes or functions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from types import ModuleType
+from typing import Any, TypeVar
+
+from failover import UsageError
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class TypeAdapter:
+    """The result of `adapter`."""
+
+    cls: type
+    dump: Callable[[Any], object]
+    load: Callable[[Any], object]
+
+
+@dataclass(frozen=True)
+class Transient:
+    """The result of `transient`."""
+
+    owner: type | ModuleType
+    name: str
+    rebuild: Callable[[Any], object] | None
+
+
+def adapter(cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any], T]) -> object:
+    """Return an entry for `Game.state_types` that stores the instances of a class in another form.
+
+    For example: `adapter(chess.Board, dump=chess.Board.fen, load=chess.Board)`. A subclass needs its own adapter.
+
+    Args:
+        dump: Returns what to store for an instance. That can be anything else that the state can hold.
+        load: Builds an instance from that value. The value comes from another player, who may have forged it, so
+            never pass it to `pickle`, `eval` or `open`.
+    """
+    if not isinstance(cls, type) or not callable(dump) or not callable(load):
+        raise UsageError(f"adapter takes a class and two functions, got {cls!r}, dump={dump!r} and load={load!r}")
+    return TypeAdapter(cls, dump, load)
+
+
+def transient(
+    owner: type[T] | ModuleType, name: str, /, *, rebuild: Callable[[T], object] | None = None
+) -> object:
+    """Return an entry for `Game.state_types` that leaves an attribute out of the state, such as a sprite's image.
+
+    After loading, the attribute has its class's default, or else None.
+
+    Args:
+        owner: The class, which includes its subclasses. For a global variable that is only a cache, the module.
+        name: The name of the attribute.
+        rebuild: Receives each object once the whole state is loaded, and returns the attribute's value. It runs
+            for every new view, and also in the room's own thread, so it should return cached images. If it raises
+            an exception, a real room logs that and continues.
+    """
+    if not isinstance(owner, type | ModuleType) or not isinstance(name, str):
+        raise UsageError(
+            f"transient takes a class or a module, and an attribute's name, got {owner!r} and {name!r}"
+        )
+    if rebuild is not None and not (callable(rebuild) and isinstance(owner, type)):
+        raise UsageError(f"rebuild must be a function that receives an instance of a class, got {rebuild!r}")
+    return Transient(owner, name, rebuild)

@@ -1,0 +1,171 @@
+"""Decodes an object graph that another player or a file has supplied.
+
+The bytes choose among the catalog's classes and constants, and supply values. They cause no import, and no call
+of `__new__`, `__init__`, `__setattr__`, `__setstate__` or a property. The only code of the game that runs is the
+`load` of its adapters, and the `__hash__` and `__eq__` of its keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from failover.rooms.failures import describe, is_interruption
+from failover.rooms.objects.assembly import Assembly, assign, unloadable
+from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.deadline import Deadline, OutOfTime
+from failover.rooms.objects.encoding import (
+    LINK,
+    OBJECTS_MAX,
+    Numbering,
+    Tables,
+    decode_tables_untrusted,
+    malformed,
+)
+from failover.rooms.objects.forms import Constant, Form, resolve_untrusted
+from failover.rooms.objects.graph import Node
+from failover.rooms.values.shapes import Mismatch
+
+LOAD_BASE_S = 4.0
+LOAD_S_PER_MB = 4.0
+"""Together, these limit the processor time for loading. They leave a wide margin for slow computers."""
+
+
+class Loaded(NamedTuple):
+    """A decoded state."""
+
+    state: Any
+    numbering: Numbering
+    unfinished: list[tuple[Any, Form]]
+    """The objects that have attributes to rebuild, or that lack new ones."""
+
+
+def read_untrusted(catalog: Catalog, data: bytes, time_share: float = 1.0) -> Loaded:
+    """Decode a state, within this share of the time limit. Raises only Mismatch."""
+    seconds = time_share * (LOAD_BASE_S + LOAD_S_PER_MB * len(data) / 1e6)
+    try:
+        return _Reader(catalog, Deadline(seconds)).read(decode_tables_untrusted(data))
+    except OutOfTime:
+        raise Mismatch(f"takes more than {seconds:.1f} s to load", "state") from None
+    except Mismatch as error:
+        raise Mismatch(error.problem, "state") from error.__cause__
+    except BaseException as error:
+        if is_interruption(error):
+            raise
+        raise Mismatch(f"cannot be loaded: {describe(error)!r:.200}", "state") from error
+
+
+class _Reader:
+    def __init__(self, catalog: Catalog, deadline: Deadline) -> None:
+        self._catalog = catalog
+        self._deadline = deadline
+        self._objects: list[Any] = []
+        """The object of each row, or its placeholder."""
+        self._contents: list[Sequence[Any]] = []
+        self._nodes: dict[int, Node] = {}
+        self._unfinished: list[tuple[int, Form]] = []
+        self._shared_rows: dict[int, int] = {}
+        """The row of each object that has a number."""
+
+    def read(self, tables: Tables) -> Loaded:
+        if not tables.values or tables.values.count(LINK) != len(tables.links):
+            raise malformed("the links do not match the values")
+        codes = {form: code for code, form in enumerate(tables.forms) if form is not None}
+        forms = {}
+        for form, code in codes.items():
+            self._deadline.check()
+            forms[code] = resolve_untrusted(self._catalog, form)
+        targets = self._targets(tables.links)
+        count = max(targets, default=-1) + 1
+        self._read_rows(forms, tables.values, count)
+
+        root = tables.values[0]
+        if (root is LINK) != bool(targets):
+            raise malformed("it has rows, but no root")
+        self._link(iter(targets[1:]))
+        objects = self._objects
+        Assembly(self._catalog, objects, self._nodes, self._contents, self._deadline).run()
+        numbers = {id(objects[row]): number for number, row in self._shared_rows.items()}
+        unfinished = [(objects[row], form) for row, form in self._unfinished]
+        return Loaded(objects[0] if objects else root, Numbering(codes, numbers), unfinished)
+
+    def _targets(self, links: Sequence[int]) -> list[int]:
+        """Return the row to which each link leads."""
+        if min(links, default=0) < 0 or max(links, default=0) > OBJECTS_MAX or links.count(0) > OBJECTS_MAX:
+            raise malformed("it has too many objects")
+        shared_rows = self._shared_rows
+        targets = []
+        unclaimed = 0
+        for number in links:
+            row = shared_rows.setdefault(number, unclaimed) if number else unclaimed
+            targets.append(row)
+            if row == unclaimed:
+                unclaimed += 1
+        if unclaimed > OBJECTS_MAX:
+            raise malformed("it has too many objects")
+        return targets
+
+    def _read_rows(self, forms: dict[int, Form | Constant], values: list[Any], count: int) -> None:
+        end = 1
+        size = len(values)
+        for row in range(count):
+            form = forms.get(values[end]) if end < size else None
+            if form is None:
+                raise malformed("a row is missing, or has an unknown form")
+            start = end = end + 1
+            if isinstance(form, Constant):
+                self._objects.append(form.value)
+                self._contents.append(())
+                continue
+            end += len(form.stored)
+            contents = values[start:end]
+            if form.codec is not None:
+                length = values[end] if end < size else None
+                if type(length) is not int or length < 0:
+                    raise malformed("a row has an invalid length")
+                start = end + 1
+                end = start + length
+                contents += values[start:end]
+            if end > size:
+                raise malformed("a row is truncated")
+            try:
+                self._objects.append(self._create(row, form, contents))
+            except Exception as error:
+                raise unloadable(form, error) from error
+            self._contents.append(contents)
+        if end != size:
+            raise malformed("it has values after its last row")
+
+    def _create(self, row: int, form: Form, contents: list[Any]) -> Any:
+        """Return the object of a row. It is complete if it holds only atoms, and otherwise gets a node."""
+        kind = form.kind
+        codec = form.codec
+        if form.lacking or kind.rebuilds:
+            self._unfinished.append((row, form))
+        needs_node = not form.is_verbatim or LINK in contents
+        if codec is None or codec.make is None:
+            value = kind.base.__new__(kind.cls)
+            if needs_node or codec is not None:
+                self._nodes[row] = Node(row, form, contents)
+            else:
+                assign(form, value, contents)
+            return value
+        if needs_node or form.stored or codec.keys or codec.is_custom:
+            if not codec.takes_objects and LINK in contents[len(form.stored) :]:
+                raise TypeError("expected only numbers and strings")
+            node = self._nodes[row] = Node(row, form, contents)
+            return node
+        self._deadline.check()
+        return codec.make(kind.cls, contents)
+
+    def _link(self, targets: Iterator[int]) -> None:
+        objects = self._objects
+        for node in self._nodes.values():
+            values = node.values
+            for at, value in enumerate(values):
+                if value is LINK:
+                    row = next(targets)
+                    values[at] = objects[row]
+                    node.targets.append(row)
+            if not node.form.is_verbatim:
+                node.values = node.form.arrange(values)

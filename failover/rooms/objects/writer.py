@@ -1,0 +1,115 @@
+"""Encodes an object graph. The host runs this after every move, so the loops are kept tight."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
+from itertools import count, filterfalse, repeat
+from typing import Any, NamedTuple
+
+from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.encoding import ATOMS, LINK, OBJECTS_MAX, Numbering, Tables, encode_tables
+from failover.rooms.objects.outside import Constants
+from failover.rooms.values.shapes import Mismatch
+
+
+class Written(NamedTuple):
+    """An encoded state."""
+
+    data: bytes
+    numbering: Numbering
+    is_delicate: bool
+    """Whether only a trial can show that the state loads; see `Catalog.is_delicate`."""
+    objects: dict[int, Any]
+    """Everything in the state except atoms, by `id`."""
+
+
+def write(catalog: Catalog, constants: Constants, state: object, previous: Numbering) -> Written:
+    """Encode a state, with the codes and numbers that it had before. Raises anything; `Survey` explains why."""
+    writer = _RowWriter(catalog, constants, previous.codes)
+    seen: dict[int, Any] = {}  # also keeps an adapter's results alive, so that their ids stay unique
+    links: list[int] = []
+    values: list[Any] = []
+    rows = [state]
+    while rows:  # one level of the graph at a time
+        level = {}
+        if not ATOMS.issuperset(map(type, rows)):
+            for at in [at for at, value in enumerate(rows) if type(value) not in ATOMS]:
+                value = rows[at]
+                rows[at] = LINK
+                key = id(value)
+                links.append(key)
+                if key not in seen:
+                    seen[key] = level[key] = value
+        if len(seen) > OBJECTS_MAX:
+            raise Mismatch(f"is too large: it has more than {OBJECTS_MAX:,} objects and containers")
+        values += rows
+        rows = writer.rows_of(level)
+
+    numbers = _number_shared(links, previous.numbers) if len(links) > len(seen) else {}
+    tables = Tables(writer.codes.table(), list(map(numbers.get, links, repeat(0))), values)
+    return Written(encode_tables(tables), Numbering(dict(writer.codes), numbers), writer.is_delicate, seen)
+
+
+class _Codes(dict[bytes, int]):
+    """Gives each form a code when it is first looked up."""
+
+    def __init__(self, previous: dict[bytes, int]) -> None:
+        self._previous = previous
+        self._unused = _unused(previous.values(), 0)
+
+    def __missing__(self, form: bytes) -> int:
+        code = self._previous.get(form)
+        if code is None:
+            code = next(self._unused)
+        self[form] = code
+        return code
+
+    def table(self) -> list[bytes | None]:
+        forms = dict(zip(self.values(), self, strict=True))
+        return list(map(forms.get, range(max(forms, default=-1) + 1)))
+
+
+class _RowWriter:
+    def __init__(self, catalog: Catalog, constants: Constants, previous_codes: dict[bytes, int]) -> None:
+        self._catalog = catalog
+        self._constants = constants
+        self.codes = _Codes(previous_codes)
+        self.is_delicate = False
+
+    def rows_of(self, objects: dict[int, Any]) -> list[Any]:
+        """Return the rows of these objects, end to end. They still hold objects in place of links."""
+        catalog = self._catalog
+        kinds = catalog.kinds
+        named = catalog.constants
+        codes = self.codes
+        rows: list[Any] = []
+        for key, value in objects.items():
+            if key in named:
+                self._constants.check(value)
+                rows.append(codes[named[key]])
+                continue
+            kind = kinds[type(value)]
+            form, attributes = kind.split(value)
+            rows.append(codes[form])
+            rows += attributes
+            codec = kind.codec
+            if codec is not None:
+                items = kind.items(value)
+                rows.append(len(items))
+                rows += items
+                if (codec.keys or codec.is_shallow) and not self.is_delicate:
+                    self.is_delicate = catalog.is_delicate(codec, items)
+        return rows
+
+
+def _number_shared(links: Iterable[int], previous: dict[int, int]) -> dict[int, int]:
+    shared = [key for key, times in Counter(links).items() if times > 1]
+    numbers = {key: previous[key] for key in shared if key in previous}
+    newcomers = [key for key in shared if key not in previous]
+    numbers.update(zip(newcomers, _unused(numbers.values(), 1), strict=False))
+    return numbers
+
+
+def _unused(taken: Collection[int], start: int) -> Iterator[int]:
+    return filterfalse(set(taken).__contains__, count(start))

@@ -1,0 +1,221 @@
+"""Stores a match's state as a graph of the game's own objects. This is what a game with `state_types` uses."""
+
+from __future__ import annotations
+
+import typing
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Any, NamedTuple, TypeVar
+
+from failover import UsageError
+from failover.logs import player_logger
+from failover.rooms.failures import describe, is_interruption
+from failover.rooms.objects.catalog import Catalog, is_entry
+from failover.rooms.objects.declarations import Transient
+from failover.rooms.objects.encoding import Numbering, is_object_graph
+from failover.rooms.objects.forms import Form
+from failover.rooms.objects.outside import Constants, check_globals, snapshot_globals
+from failover.rooms.objects.problems import Survey
+from failover.rooms.objects.reader import Loaded, read_untrusted
+from failover.rooms.objects.writer import Written, write
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.annotated_store import AnnotatedStore, OnDrop
+from failover.rooms.values.conversion import Mismatch, decode_untrusted, thaw
+from failover.rooms.values.layouts import Layout
+from failover.rooms.values.shapes import combined, wrong
+
+log = player_logger()
+
+T = TypeVar("T")
+
+TRIAL_TIME_SHARE = 0.25
+"""The host must load a state in this share of the time limit, so that slower computers can load it too."""
+TRIAL_OBJECTS_MIN = 50_000
+"""A state with this many objects always gets a trial, because it could come close to that limit."""
+
+
+class _Working(NamedTuple):
+    """Objects that equal an encoded state, and that only the host's next call may use."""
+
+    data: bytes
+    state: Any
+    numbering: Numbering
+
+
+def listed_types(game: Any) -> list[object] | None:
+    """Return a game's `state_types`, or None if it has none, or predates them and keeps other data there."""
+    declared = game.state_types
+    if isinstance(declared, list | tuple) and (not declared or any(map(is_entry, declared))):
+        return list(declared)
+    return None
+
+
+def annotated_store_for(game: type, annotation: Any, *, is_legacy: bool = False) -> AnnotatedStore:
+    """Return the store for the rooms that a game saved before it had `state_types`."""
+    try:
+        return AnnotatedStore(game, annotation, is_legacy=is_legacy)
+    except UsageError:
+        return AnnotatedStore(game, Any, is_legacy=is_legacy)
+
+
+class ObjectStore:
+    """Keeps the host's objects between calls, and reloads them after a failure. Compare `AnnotatedStore`.
+
+    Args:
+        is_strict: Whether to act as if the host changed after every call, so that a test finds what would break.
+    """
+
+    def __init__(self, game: type, annotation: Any, entries: list[object], *, is_strict: bool) -> None:
+        self._game = game
+        self._is_strict = is_strict
+        root = typing.get_origin(annotation) or annotation
+        is_class = isinstance(root, type) and root.__module__ not in ("builtins", "typing", "types")
+        is_checkable = is_class and not typing.is_typeddict(root) and not getattr(root, "_is_protocol", False)
+        self._root: Any = root if is_checkable else object
+        self._catalog = Catalog([*entries, root] if is_checkable else entries)
+        self._constants = Constants(self._catalog)
+        self._annotated = annotated_store_for(game, annotation)
+        self.converter = self._annotated.converter
+        """Reads the rooms that the game saved before it had `state_types`."""
+        self.layout = Layout("objects", self._catalog.digest())
+        self.shape = self.layout.digest
+        self._working: dict[int, _Working] = {}
+        """At most one item, by the `id` of its data. Several threads can share it, because `pop` is atomic."""
+        self._failed_rebuilds: set[Transient] = set()
+
+    def load(self, room: RoomState, on_drop: OnDrop = lambda path: None) -> Any:
+        """Return new objects, which share nothing but constants with any others. Raises Mismatch."""
+        if is_object_graph(room.game):
+            return self._read(room.game).state
+        state = self._annotated.load(room, on_drop)
+        return self._read(self._write(state, Numbering()).data).state
+
+    def dump(self, state: object) -> bytes:
+        """Encode a state, and check that it loads. Raises Mismatch, which lists every problem."""
+        data = self._write(state, Numbering()).data
+        self._keep(data, self._read(data, TRIAL_TIME_SHARE))
+        return data
+
+    def create(self, setup: Callable[[], object]) -> bytes:
+        """Encode a new state. The host continues with a copy, because `setup` may have used global lists."""
+        return self.dump(self._call(setup))
+
+    def edit(self, room: RoomState, change: Callable[[Any], T]) -> tuple[bytes, T]:
+        """Change the working objects. If anything fails, they are discarded, which undoes the change."""
+        working = self._working.pop(id(room.game), None) or self._reload(room)
+        result = self._call(lambda: change(working.state))
+        written = self._write(working.state, working.numbering)
+        data = written.data
+        if self._is_strict:
+            self._keep(data, self._read(data, TRIAL_TIME_SHARE))
+            return data, result
+        if data != working.data and (written.is_delicate or len(written.objects) >= TRIAL_OBJECTS_MIN):
+            read_untrusted(self._catalog, data, TRIAL_TIME_SHARE)
+        self._working = {id(data): _Working(data, working.state, written.numbering)}
+        return data, result
+
+    def prepare(self, room: RoomState) -> None:
+        """Reload the working objects now if they were discarded."""
+        if id(room.game) not in self._working:
+            with suppress(Mismatch):  # the call that needs the state reports this
+                self._working = {id(room.game): self._reload(room)}
+
+    def migrate(self, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
+        """Pass the stored objects to `convert`, and check that it has supplied their new attributes."""
+        if not is_object_graph(room.game):
+            return self._migrate_annotated(room, convert, on_drop)
+        loaded = read_untrusted(self._catalog, room.game)
+        state = convert(loaded.state)
+        kept = self._write(state, Numbering()).objects
+        _check_complete((value, form) for value, form in loaded.unfinished if id(value) in kept)
+        return state
+
+    def _migrate_annotated(self, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
+        converter = self.converter
+        if converter.root.kind == "any":
+            return convert(thaw(decode_untrusted(room.game)))
+        state = convert(self._annotated.thaw(room))
+        # Adapting would copy shared objects, so it is only for a result that may still hold plain data.
+        problems = converter.problems(state)
+        may_have_labels = converter.layout.has_positions
+        if not problems or (all(each.is_about_objects for each in problems) and not may_have_labels):
+            return state
+        try:
+            return converter.adapt(state, on_drop)
+        except Mismatch as error:
+            if error.is_about_objects:
+                return state
+            raise
+
+    def _call(self, function: Callable[[], T]) -> T:
+        if not self._is_strict:
+            return function()
+        before = snapshot_globals(self._catalog)
+        result = function()
+        check_globals(self._catalog, before)
+        return result
+
+    def _keep(self, data: bytes, loaded: Loaded) -> None:
+        self._working = {id(data): _Working(data, loaded.state, loaded.numbering)}
+
+    def _reload(self, room: RoomState) -> _Working:
+        loaded = self._read(room.game)
+        return _Working(room.game, loaded.state, loaded.numbering)
+
+    def _write(self, state: object, previous: Numbering) -> Written:
+        self._check_root(state)
+        try:
+            return write(self._catalog, self._constants, state, previous)
+        except Exception as error:
+            survey = Survey(self._catalog, self._constants, self._game.__module__, state)
+            if not survey.problems:
+                problem = error.problem if isinstance(error, Mismatch) else f"cannot be stored: {describe(error)}"
+                raise Mismatch(problem, "state") from None
+        summary = ""
+        if len(survey.problems) > 1 and survey.entries:
+            summary = f"In all, add to {self._game.__name__}.state_types: {', '.join(survey.entries)}"
+        raise combined("state", survey.problems, summary)
+
+    def _read(self, data: bytes, time_share: float = 1.0) -> Loaded:
+        loaded = read_untrusted(self._catalog, data, time_share)
+        self._check_root(loaded.state)
+        _check_complete(loaded.unfinished)
+        for value, form in loaded.unfinished:
+            for entry in form.kind.rebuilds:
+                self._rebuild(value, form, entry)
+        return loaded
+
+    def _check_root(self, state: object) -> None:
+        if not issubclass(type(state), self._root):
+            raise wrong(f"a {self._root.__name__}", state).inside("state")
+
+    def _rebuild(self, value: Any, form: Form, entry: Transient) -> None:
+        """Restore a transient attribute. A missing image on one computer must not make the game unreadable."""
+        assert entry.rebuild is not None
+        try:
+            rebuilt = entry.rebuild(value)
+            if name := form.rebuilt_names.get(entry.name):
+                form.kind.assign(value, name, rebuilt)
+            else:
+                setattr(value, entry.name, rebuilt)
+        except BaseException as error:
+            if is_interruption(error):
+                raise
+            attribute = f"{form.kind.cls.__name__}.{entry.name}"
+            if self._is_strict:
+                raise Mismatch(f"cannot be rebuilt: {describe(error)}", attribute) from error
+            if entry not in self._failed_rebuilds:
+                self._failed_rebuilds.add(entry)
+                log.exception("cannot rebuild %s; the room stays open", attribute)
+
+
+def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:
+    lacking = {
+        f"{form.kind.cls.__name__}.{name}"
+        for value, form in objects
+        for name in form.lacking
+        if name not in form.kind.attributes(value)
+    }
+    if lacking:
+        names = ", ".join(sorted(lacking))
+        raise Mismatch(f"lacks {names}; a new attribute needs a default in its class, or a migration", "state")
