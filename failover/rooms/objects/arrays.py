@@ -9,10 +9,12 @@ from __future__ import annotations
 import math
 import re
 import sys
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 from failover.rooms.objects.codecs import Codec, exactly, value_codec
+from failover.rooms.objects.encoding import ATOMS
 from failover.rooms.values.shapes import Mismatch
 
 _PORTABLE_DTYPE = re.compile(r"[<>|](b1|[iu][1248]|f[248]|c8|c16|[SU][1-9][0-9]{0,5}|[mM]8(\[[a-zA-Z]{1,2}\])?)")
@@ -29,6 +31,38 @@ def numpy_codecs() -> Iterator[Codec]:
     if numpy is not None:
         yield from _Arrays(numpy).codecs()
         yield from _Generators(numpy).codecs()
+
+
+def check_collisions(keys: list[Any]) -> None:
+    """Raise ValueError if a set of these keys could compare a NumPy scalar with anything but another scalar.
+
+    NumPy would convert the other value to an array, which can call its methods and use any amount of memory.
+    """
+    numpy = sys.modules.get("numpy")
+    if numpy is None:
+        return
+
+    def has_numpy(value: Any) -> bool:
+        for base in (tuple, frozenset):
+            if issubclass(type(value), base):
+                return any(map(has_numpy, base.__iter__(value)))
+        return issubclass(type(value), numpy.generic)
+
+    def are_alike(values: Sequence[Any]) -> bool:
+        kinds = set(map(type, values))
+        if all(issubclass(kind, tuple) for kind in kinds):
+            if len(set(map(tuple.__len__, values))) == 1:
+                return all(map(are_alike, zip(*map(tuple.__iter__, values), strict=True)))
+        elif all(kind in ATOMS or issubclass(kind, numpy.generic) for kind in kinds):
+            return True
+        return not any(map(has_numpy, values))
+
+    if any(issubclass(kind, tuple | frozenset | numpy.generic) for kind in set(map(type, keys))):
+        groups = defaultdict(list)
+        for key in keys:
+            groups[hash(key)].append(key)
+        if not all(are_alike(group) for group in groups.values() if len(group) > 1):
+            raise ValueError("a key with a NumPy scalar has the same hash as a key of another shape")
 
 
 class _Arrays:

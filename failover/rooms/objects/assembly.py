@@ -10,10 +10,11 @@ In a cycle, no object is innermost, so a container that fails is retried, and th
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from failover.rooms.failures import describe, is_interruption
+from failover.rooms.failures import is_interruption
+from failover.rooms.objects.arrays import check_collisions
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.deadline import Deadline, OutOfTime
 from failover.rooms.objects.forms import Form
@@ -31,9 +32,15 @@ def assign(form: Form, value: Any, values: Sequence[Any]) -> None:
             kind.assign(value, name, item)
 
 
+def summarize(error: BaseException) -> str:
+    """Describe an exception on one line. `str` could call the `__repr__` of a stored object, as for a KeyError."""
+    words = [repr(each[:200]) for each in error.args[:3] if type(each) is str]
+    return " ".join([type(error).__name__, *words])
+
+
 def unloadable(form: Form, error: BaseException) -> Mismatch:
     """Return the error for an object that could not be built."""
-    return Mismatch(f"holds a {form.kind.cls.__name__} that cannot be loaded: {describe(error)!r:.200}")
+    return Mismatch(f"holds a {form.kind.cls.__name__} that cannot be loaded: {summarize(error)}")
 
 
 class Assembly:
@@ -62,6 +69,7 @@ class Assembly:
         """The containers whose items all exist."""
         self._delicate: list[Node] = []
         """The ready containers that must wait for the others."""
+        self._hashed: list[Node] = []
 
     def run(self) -> None:
         """Build everything. Raises Mismatch or OutOfTime."""
@@ -70,14 +78,16 @@ class Assembly:
         self._build_ready()
         built: list[Node] = []
         if self._delicate:
-            order = post_order(self._nodes, [row for row, node in self._nodes.items() if not node.is_built])
-            check_nesting(self._nodes, order, self._contents, self._deadline)
+            edges = {row: node.targets.values() for row, node in self._nodes.items()}
+            order = post_order(edges, [row for row, node in self._nodes.items() if not node.is_built])
+            check_nesting([self._nodes[row] for row in order if row in edges], self._contents, self._deadline)
             while self._delicate:
                 built += self._build_delicate(order)
         for node in self._nodes.values():
             if not node.is_built:
                 raise Mismatch(f"holds a {node.form.kind.cls.__name__} that can be built only from itself")
-        self._verify([node for node in built if node.form.codec and node.form.codec.keys])
+        self._hashed = [node for node in built if node.form.codec and node.form.codec.keys]
+        self.verify()
 
     def _prepare(self, node: Node) -> None:
         form = node.form
@@ -135,14 +145,21 @@ class Assembly:
             self._build(node, node.items)
         else:
             with self._deadline.enforced():
-                self._build(node, self._deadline.paced(node.items, step=1))
+                self._build(node, self._checked_items(node, node.form.codec.keys))
+
+    def _checked_items(self, node: Node, keys: slice) -> Iterator[Any]:
+        """Yield the items one by one, so that the deadline is checked between any two."""
+        check_collisions(node.items[keys])
+        for item in node.items:
+            self._deadline.check()
+            yield item
 
     def _require_containers(self, adapted: Node) -> None:
         """Raise Mismatch if an adapter would receive a container that is still empty."""
         queue = [adapted]
         seen = set()
         for node in queue:
-            for row in node.targets:
+            for row in node.item_rows():
                 inner = self._nodes.get(row)
                 if inner is not None and inner.form.codec is not None and row not in seen:
                     if not inner.is_built:
@@ -181,15 +198,15 @@ class Assembly:
             elif self._objects[row] is not holder:
                 holder.form.kind.assign(self._objects[row], holder.form.names[at], value)
 
-    def _verify(self, hashed: list[Node]) -> None:
+    def verify(self) -> None:
         """Refill the sets and dicts whose keys were hashed before they were complete."""
-        stale = [node for node in hashed if not self._has_its_keys(node)]
+        stale = [node for node in self._hashed if not self._has_its_keys(node)]
         if not stale:
             return
         for node in stale:
             if node.form.codec and node.form.codec.fill:
                 self._build_carefully(node)
-        for node in hashed:
+        for node in self._hashed:
             if not self._has_its_keys(node):
                 assert node.form.codec and node.form.codec.keys
                 names = sorted({type(key).__name__ for key in node.items[node.form.codec.keys]})

@@ -14,7 +14,7 @@ from itertools import chain, takewhile
 from typing import Any
 
 from failover import UsageError
-from failover.rooms.game import Game, Player
+from failover.rooms.game import Game
 from failover.rooms.objects import classes
 from failover.rooms.objects.arrays import numpy_codecs
 from failover.rooms.objects.codecs import CONTAINERS, Codec, value_codec
@@ -25,15 +25,7 @@ from failover.rooms.objects.kinds import Kind, codec_for
 from failover.rooms.values.conversion import Converter
 from failover.rooms.values.shapes import Mismatch
 
-_STANDARD = (
-    collections.Counter,
-    collections.ChainMap,
-    collections.UserDict,
-    collections.UserList,
-    collections.UserString,
-    Player,
-    bool,
-)
+_STANDARD = (collections.Counter, collections.ChainMap, collections.UserDict, collections.UserList, bool)
 _SIMPLE_TUPLE_MAX = 16
 
 
@@ -157,7 +149,7 @@ class Catalog:
         else:
             raise UsageError(
                 "state_types can list modules, classes, functions, adapter(...), transient(...) and dicts of "
-                f"names, got {entry!r:.80}"
+                f'names such as {{"CARDS": model.CARDS}}, got {entry!r:.80}'
             )
 
     def _add_module(self, module: types.ModuleType) -> None:
@@ -194,6 +186,18 @@ class Catalog:
             if isinstance(value, enum.EnumType):
                 self._add_constants(value, self.namespaces[value])
                 self._add_constants(value, f"{stored}.")
+            elif isinstance(value, list | tuple | dict):
+                self._add_table(stored, value)
+
+    def _add_table(self, name: str, table: Sequence[object] | dict[object, object]) -> None:
+        for key, item in table.items() if isinstance(table, dict) else enumerate(table):
+            label = key.name if isinstance(key, enum.Enum) else repr(key)
+            if " at 0x" in label:
+                raise UsageError(
+                    f"the keys of {name.lstrip(':')} in state_types must be plain values, got {label}"
+                )
+            if type(item) not in ATOMS:
+                self._register(f"{name}[{label}]", item)
 
     def _add_constants(self, namespace: Any, prefix: str) -> None:
         if isinstance(namespace, enum.EnumType):

@@ -11,7 +11,9 @@ import types
 from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
-from typing import Any, Generic
+from typing import Any, Generic, NamedTuple
+
+from failover.rooms.objects.encoding import ATOMS
 
 MISSING: Any = dataclasses.MISSING
 _HEAP_TYPE = 1 << 9
@@ -36,7 +38,7 @@ def stored_name(value: Any) -> str:
 def source_name(value: Any) -> str:
     """Return the expression with which an author refers to a class or a function."""
     module = getattr(value, "__module__", None)
-    if module in (None, "__main__", "builtins") or "<locals>" in value.__qualname__:
+    if module in (None, "__main__", "builtins", "types") or "<locals>" in value.__qualname__:
         return str(value.__name__)
     return f"{module}.{value.__qualname__}"
 
@@ -84,11 +86,27 @@ def dict_descriptor(cls: type) -> Any:
     return None
 
 
-def fields_of(cls: type) -> dict[str, dataclasses.Field[Any]]:
-    """Return the fields of a dataclass by name, or nothing for another class."""
-    if not dataclasses.is_dataclass(cls):
-        return {}
-    return {each.name: each for each in dataclasses.fields(cls)}
+class Field(NamedTuple):
+    """How a declared field gets its value if the constructor receives none."""
+
+    default: Any = MISSING
+    default_factory: Any = MISSING
+
+
+def fields_of(cls: type) -> dict[str, Field]:
+    """Return the fields of a dataclass, an attrs class or a pydantic model, or nothing for another class."""
+    if dataclasses.is_dataclass(cls):
+        return {each.name: Field(each.default, each.default_factory) for each in dataclasses.fields(cls)}
+    declared = {each.name: each for each in getattr(cls, "__attrs_attrs__", ())}
+    declared.update(getattr(cls, "__pydantic_fields__", {}))
+    return {name: _foreign_field(each) for name, each in declared.items()}
+
+
+def _foreign_field(declared: Any) -> Field:
+    if type(declared.default) in ATOMS:  # both libraries mark other defaults with objects of their own
+        return Field(declared.default)
+    factory = getattr(declared, "default_factory", None) or getattr(declared.default, "factory", MISSING)
+    return Field(default_factory=factory)
 
 
 def hides_method(cls: type, name: str) -> bool:

@@ -76,6 +76,12 @@ def _fill_ordered_dict(value: Any, items: Iterable[Any]) -> None:
         OrderedDict.__setitem__(value, key, item)
 
 
+def _defaultdict_items(value: Any) -> list[Any]:
+    if value.default_factory is not None and not callable(value.default_factory):
+        raise Mismatch("has a default_factory that is not callable")
+    return [value.default_factory, *_dict_items(value)]
+
+
 def _fill_defaultdict(value: Any, items: Iterable[Any]) -> None:
     iterator = iter(items)
     defaultdict.__init__(value, next(iterator))
@@ -160,7 +166,7 @@ CONTAINERS = (
     Codec(
         "defaultdict",
         defaultdict,
-        lambda value: [value.default_factory, *_dict_items(value)],
+        _defaultdict_items,
         fill=_fill_defaultdict,
         keys=_ODD,
         is_shallow=True,

@@ -24,8 +24,13 @@ class Deadline:
     """Counts only this thread's processor time, so a busy or sleeping computer does not refuse a valid state."""
 
     def __init__(self, seconds: float) -> None:
-        self._end = time.thread_time() + seconds
-        self._next_check = time.perf_counter() + seconds
+        self._seconds = seconds
+        self.restart()
+
+    def restart(self) -> None:
+        """Allow the full time again."""
+        self._end = time.thread_time() + self._seconds
+        self._next_check = time.perf_counter() + self._seconds
         """Reading the thread's time needs a system call, so this cheaper clock decides when to do it."""
 
     def check(self, *_: object) -> None:
@@ -36,12 +41,12 @@ class Deadline:
                 raise OutOfTime
             self._next_check = time.perf_counter() + left
 
-    def paced(self, items: list[Any], step: int = _CHUNK) -> Iterable[Any]:
-        """Return the items as an iterable that checks the deadline after every `step` of them."""
-        if len(items) <= step:
+    def paced(self, items: list[Any]) -> Iterable[Any]:
+        """Return the items as an iterable that checks the deadline between chunks."""
+        if len(items) <= _CHUNK:
             self.check()
             return items
-        return chain.from_iterable(self.paced(items[at : at + step], step) for at in range(0, len(items), step))
+        return chain.from_iterable(self.paced(items[at : at + _CHUNK]) for at in range(0, len(items), _CHUNK))
 
     @contextmanager
     def enforced(self) -> Iterator[None]:

@@ -45,6 +45,10 @@ _LARGE = cbor2.CBORSimpleValue(0)
 _MAY_BE_LARGE = re.compile(rb"[\xc2\xc3][\x49-\x5b]")  # CBOR's tag for a big integer, and the start of its bytes
 
 
+class Unreadable(Mismatch):
+    """A stored state cannot be turned into objects, so `Game.migrate` cannot help either."""
+
+
 class FormName(NamedTuple):
     """What the rows with one code have in common.
 

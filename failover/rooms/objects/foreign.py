@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 import pathlib
 import random
@@ -10,7 +11,7 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from failover.rooms.game import RoomRandom
+from failover.rooms.game import Player, RoomRandom
 from failover.rooms.objects.codecs import Codec, exactly, value_codec
 from failover.rooms.values.shapes import Mismatch
 
@@ -27,6 +28,7 @@ def foreign_codecs() -> Iterator[Codec]:
     yield value_codec("count", itertools.count, _count_items, itertools.count)
     yield value_codec("Path", type(pathlib.Path()), lambda value: [value.as_posix()], pathlib.Path)
     yield Codec("Random", random.Random, _random_items, make=_make_random, takes_objects=False)
+    yield value_codec("Player", Player, dataclasses.astuple, Player)
     yield value_codec("RoomRandom", RoomRandom, _room_random_items, _make_room_random)
     for name, codecs_of in _OPTIONAL.items():
         if (module := sys.modules.get(name)) is not None:

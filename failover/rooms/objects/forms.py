@@ -45,6 +45,12 @@ class Form:
     is_verbatim: bool = False
     """Whether the row's values need no `arrange`."""
 
+    def is_item(self, position: int) -> bool:
+        """Return whether a value of a row goes to the codec."""
+        if position >= len(self.stored):
+            return not self.kind.tuple_fields
+        return self.stored[position] in self.kind.tuple_fields and self.stored[position] not in self.defaults
+
     def arrange(self, values: list[Any]) -> list[Any]:
         """Turn the values of a row into those of `names`, followed by the codec's items."""
         found = dict(zip(self.stored, values, strict=False))
@@ -66,7 +72,10 @@ def resolve_untrusted(catalog: Catalog, data: bytes) -> Form | Constant:
     if kind is None:
         raise Mismatch(f"holds an instance of {stored.name!r:.80}, which cannot be stored")
     if stored.codec != kind.codec_name and not (stored.codec == "" and kind.codec_name == "SimpleNamespace"):
-        raise Mismatch(f"holds a {kind.cls.__name__} that was stored with another base class or adapter")
+        raise Mismatch(
+            f"holds a {kind.cls.__name__} that was stored with another base class or adapter; keep that "
+            "class as it was, and convert its objects to a new class in migrate"
+        )
     form = Form(kind, kind.codec if stored.codec else None, stored.attributes)
     names = _kept_attributes(form) + _new_attributes(form, stored)
     form.names = tuple(name for name in names if name not in kind.tuple_fields)
@@ -88,7 +97,8 @@ def _kept_attributes(form: Form) -> list[str]:
                 problem = "would hide a method" if has_place else "the class no longer has"
                 raise Mismatch(
                     f"holds a {kind.cls.__name__} with the attribute {name!r:.60}, which {problem}; to drop it, "
-                    f"add transient({classes.source_name(kind.cls)}, {name!r:.60}) to state_types"
+                    f"add transient({classes.source_name(kind.cls)}, {name!r:.60}) to state_types; to convert "
+                    "it, keep it in the class until migrate has run"
                 )
             kept.append(name)
         elif name in kind.tuple_fields or (has_place and kind.needs_placeholder(name)):

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+import sys
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from failover.rooms.objects.codecs import Codec
@@ -27,8 +28,8 @@ class Node:
         self.form = form
         self.values = values
         """The attributes, and then the items."""
-        self.targets: list[int] = []
-        """The rows of the objects among the values."""
+        self.targets: dict[int, int] = {}
+        """The row of each object among the stored values, by position."""
         self.holders: list[tuple[int, int]] = []
         """The row and the position of each value that is waiting for this object to be created."""
         self.missing = 0
@@ -40,9 +41,23 @@ class Node:
         """The values that go to the codec."""
         return self.values[len(self.form.names) :]
 
+    def item_rows(self) -> list[int]:
+        """Return the rows of the objects among the items. Python hashes and compares these, but no attributes."""
+        return [row for at, row in self.targets.items() if self.form.is_item(at)]
 
-def post_order(nodes: dict[int, Node], roots: Iterable[int]) -> list[int]:
-    """Return the rows that are reachable through `nodes`, each after its targets, except in a cycle."""
+    def key_rows(self) -> list[int]:
+        """Return the rows of the objects among the keys."""
+        if self.form.codec is None or self.form.codec.keys is None:
+            return []
+        positions = range(len(self.form.stored), sys.maxsize)[self.form.codec.keys]
+        return [row for at, row in self.targets.items() if at in positions]
+
+
+Edges = Mapping[int, Collection[int]]
+
+
+def post_order(edges: Edges, roots: Iterable[int]) -> list[int]:
+    """Return the rows that are reachable from `roots`, each after its targets, except in a cycle."""
     order = []
     seen = set()
     stack = [(-1, iter(roots))]
@@ -51,8 +66,8 @@ def post_order(nodes: dict[int, Node], roots: Iterable[int]) -> list[int]:
             if row in seen:
                 continue
             seen.add(row)
-            if row in nodes:
-                stack.append((row, iter(nodes[row].targets)))
+            if row in edges:
+                stack.append((row, iter(edges[row])))
                 break
             order.append(row)
         else:
@@ -60,48 +75,48 @@ def post_order(nodes: dict[int, Node], roots: Iterable[int]) -> list[int]:
     return order[:-1]
 
 
-def check_nesting(
-    nodes: dict[int, Node], rows: list[int], contents: Sequence[Sequence[Any]], deadline: Deadline
-) -> None:
-    """Raise Mismatch if hashing, comparing or freeing one of these rows could hang or crash the interpreter.
+def check_nesting(nodes: list[Node], contents: Sequence[Sequence[Any]], deadline: Deadline) -> None:
+    """Raise Mismatch if hashing, comparing or freeing one of these objects could hang or crash the interpreter.
 
-    Each group of types is measured by itself, because a cycle through another type would hide a part of it.
+    A cycle hides a part of a graph from these measurements. The types that Python hashes are therefore measured
+    by themselves: they are built from their items, so those in a cycle never come to exist.
     """
 
-    def select(is_wanted: Callable[[Codec], bool]) -> dict[int, Node]:
+    def edges(is_wanted: Callable[[Codec], bool]) -> Edges:
         deadline.check()
-        reached = (nodes[row] for row in rows if row in nodes)
-        return {node.row: node for node in reached if node.form.codec and is_wanted(node.form.codec)}
+        return {node.row: node.item_rows() for node in nodes if node.form.codec and is_wanted(node.form.codec)}
 
-    hashed_recursively = select(lambda codec: codec.is_shallow and codec.make is not None)
-    _check_depth(hashed_recursively)
-    _check_depth(select(lambda codec: codec.is_shallow))
-    _check_weight(hashed_recursively, contents)
-    _check_weight(select(lambda codec: True), contents)
+    _check_depth(edges(lambda codec: codec.is_shallow and codec.make is not None))
+    _check_depth(edges(lambda codec: codec.is_shallow))
+    weights = list(_weights(edges(lambda codec: True), contents, ()).values())
+    # Adding one key can compare it with all the others, and comparing two frozensets can take quadratic time.
+    frozensets = edges(lambda codec: codec.cls is frozenset)
+    key_weights = _weights(edges(lambda codec: codec.make is not None), contents, frozensets)
+    weights += [sum(key_weights.get(row, 1) for row in node.key_rows()) for node in nodes]
+    if max(weights) > WEIGHT_MAX:
+        raise Mismatch(f"holds keys whose containers expand to more than {WEIGHT_MAX:,} values")
 
 
-def _check_depth(nodes: dict[int, Node]) -> None:
+def _check_depth(edges: Edges) -> None:
     depths: dict[int, int] = {}
-    for row in post_order(nodes, nodes):
-        if row in nodes:
-            depths[row] = 1 + max((depths.get(each, 0) for each in nodes[row].targets), default=0)
-            is_in_cycle = not all(map(depths.__contains__, nodes[row].targets))
-            if depths[row] > DEPTH_MAX or (is_in_cycle and len(nodes) > CYCLIC_MAX):
-                name = nodes[row].form.kind.cls.__name__
-                raise Mismatch(f"holds a {name} that is nested more than {DEPTH_MAX} levels deep; use lists")
-        else:
-            depths[row] = 0
+    for row in post_order(edges, edges):
+        targets = edges.get(row, ())
+        is_in_cycle = not all(map(depths.__contains__, targets))
+        depths[row] = 1 + max((depths.get(each, 0) for each in targets), default=-1)
+        if depths[row] > DEPTH_MAX or (is_in_cycle and len(edges) > CYCLIC_MAX):
+            raise Mismatch(
+                f"holds tuples, deques or the like that are nested more than {DEPTH_MAX} deep; use lists"
+            )
 
 
-def _check_weight(nodes: dict[int, Node], contents: Sequence[Sequence[Any]]) -> None:
+def _weights(edges: Edges, contents: Sequence[Sequence[Any]], quadratic: Collection[int]) -> dict[int, int]:
     weights: dict[int, int] = {}
-    for row in post_order(nodes, nodes):
-        weight = sum(map(_weight_of, contents[row]))
-        if row in nodes:
-            weight += sum(weights.get(each, 0) for each in nodes[row].targets)
-        if weight > WEIGHT_MAX:
-            raise Mismatch(f"holds a key whose shared containers expand to more than {WEIGHT_MAX:,} values")
-        weights[row] = weight
+    for row in post_order(edges, edges):
+        weight = sum(map(_weight_of, contents[row])) + sum(weights.get(each, 0) for each in edges.get(row, ()))
+        if row in quadratic:
+            weight *= len(contents[row])
+        weights[row] = min(weight, WEIGHT_MAX + 1)
+    return weights
 
 
 def _weight_of(value: Any) -> int:

@@ -12,10 +12,14 @@ from typing import Any, NamedTuple
 from failover.rooms.objects import classes
 from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.declarations import Transient
-from failover.rooms.objects.encoding import FormName
+from failover.rooms.objects.encoding import ATOMS, FormName
 from failover.rooms.values.shapes import Mismatch
 
 _PLANS_KEPT = 256
+_NEVER_STORED = (
+    "__orig_class__",  # set by calling a generic class as `Pile[int](...)`
+    "_attrs_cached_hash",  # the hash of a string differs between processes
+)
 
 
 class _Plan(NamedTuple):
@@ -79,7 +83,10 @@ class Kind:
             return ()
         if self.dict_of is not None and self.dict_of(value) is value:
             raise Mismatch("is its own __dict__")
-        return self.codec.items(value)
+        items = self.codec.items(value)
+        if not self.codec.takes_objects and not ATOMS.issuperset(map(type, items)):
+            raise Mismatch("holds something other than plain numbers and strings")
+        return items
 
     def split(self, value: Any) -> tuple[bytes, Iterable[Any]]:
         """Return an instance's encoded `FormName`, and the attribute values that go with it. Raises Mismatch."""
@@ -97,7 +104,7 @@ class Kind:
 
     def is_transient(self, name: str) -> bool:
         """Return whether an attribute is left out of the state."""
-        if name == "__orig_class__":  # set by calling a generic class as `Pile[int](...)`
+        if name in _NEVER_STORED:
             return True
         return any(name in self.spellings(each.name) for each in self.transients)
 

@@ -61,6 +61,8 @@ class Survey:
         self._catalog = catalog
         self._constants = constants
         self._home = home
+        self._available = Catalog(()).codecs
+        """The built-in codecs, including those whose modules were imported too late."""
         self._kinds = dict(catalog.kinds)
         self._problems: dict[str, Mismatch] = {}
         self.entries: dict[str, None] = {}
@@ -74,6 +76,8 @@ class Survey:
             elif id(value) not in seen:
                 seen[id(value)] = value
                 queue.extend(self._visit(value, place))
+                if type(value) not in self._kinds:
+                    del seen[id(value)]  # each attribute that holds it needs its own remedy
 
     @property
     def problems(self) -> list[Mismatch]:
@@ -132,7 +136,7 @@ class Survey:
     def _unlisted(self, cls: type, place: _Place, what: str) -> None:
         module = sys.modules.get(cls.__module__)
         entry = cls.__module__
-        is_own = cls.__module__ in (self._home, "__main__") or "<locals>" in cls.__qualname__
+        is_own = cls.__module__ in (self._home, "__main__", "types") or "<locals>" in cls.__qualname__
         if is_own or _is_infrastructure(cls) or module in self._catalog.namespaces:
             entry = source_name(cls).removeprefix(f"{self._home}.")
         self._report(place, f"{what}, which is not listed; add {entry} to state_types", entry)
@@ -145,24 +149,27 @@ class Survey:
                 place, f"is a function, which must be listed by itself; add {entry} to state_types", entry
             )
             return
-        problem = (
-            f"is the function {function.__qualname__}, which has no global name; replace it with one that has"
-        )
-        if entry_for_place := place.transient():
-            problem += f", or if it is not state, add {entry_for_place} to state_types"
-        self._report(place, problem)
+        remedy = 'use a named function and list that, or list the table that holds it, as in {"FX": model.FX}'
+        if place.path.endswith(".default_factory"):
+            remedy = "set default_factory to int, list, or a function that is listed in state_types"
+        elif transient := place.transient():
+            remedy += f", or if it is not state, add {transient} to state_types"
+        self._report(place, f"is the function {function.__qualname__}, which has no global name; {remedy}")
 
     def _unsupported(self, cls: type, place: _Place, problem: str) -> None:
-        if cls in Catalog(()).codecs and cls not in self._catalog.codecs:
+        if cls in self._available and cls not in self._catalog.codecs:
             package = cls.__module__.partition(".")[0]
             self._report(place, f"is a {cls.__name__}; import {package} before the room opens")
             return
         remedy = f"add adapter({source_name(cls)}, dump=..., load=...)"
         if hasattr(cls, "__next__"):
             remedy = "keep its position in a list or a number"
+        elif getattr(sys.modules.get(cls.__module__), cls.__name__, None) is not cls:
+            remedy = "replace it with plain data"
         if entry := place.transient():
             remedy = f"if it is not state, add {entry} to state_types, or else {remedy}"
-        self._report(place, f"{problem}; {remedy}", entry)
+        is_likely_state = hasattr(cls, "__next__") or "__call__" in dir(cls)
+        self._report(place, f"{problem}; {remedy}", None if is_likely_state else entry)
 
     def _parts(self, kind: Kind, value: Any, place: _Place) -> Iterator[tuple[Any, _Place]]:
         for name, item in kind.attributes(value).items():
@@ -195,6 +202,8 @@ def _is_infrastructure(cls: type) -> bool:
 
 def _steps(kind: Kind, items: Sequence[Any]) -> list[str]:
     """Return the last step of the path to each item."""
+    if kind.cls is types.MethodType:
+        return [".__func__", ".__self__"]
     if kind.codec is None or kind.codec.is_custom or not issubclass(kind.base, list | tuple | deque | dict):
         return [".<item>"] * len(items)
     if kind.base is deque:

@@ -7,11 +7,11 @@ of `__new__`, `__init__`, `__setattr__`, `__setstate__` or a property. The only 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from failover.rooms.failures import describe, is_interruption
-from failover.rooms.objects.assembly import Assembly, assign, unloadable
+from failover.rooms.failures import is_interruption
+from failover.rooms.objects.assembly import Assembly, assign, summarize, unloadable
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.deadline import Deadline, OutOfTime
 from failover.rooms.objects.encoding import (
@@ -19,6 +19,7 @@ from failover.rooms.objects.encoding import (
     OBJECTS_MAX,
     Numbering,
     Tables,
+    Unreadable,
     decode_tables_untrusted,
     malformed,
 )
@@ -31,6 +32,10 @@ LOAD_S_PER_MB = 4.0
 """Together, these limit the processor time for loading. They leave a wide margin for slow computers."""
 
 
+class Incomplete(Mismatch):
+    """Some objects lack attributes that their classes have gained."""
+
+
 class Loaded(NamedTuple):
     """A decoded state."""
 
@@ -40,19 +45,27 @@ class Loaded(NamedTuple):
     """The objects that have attributes to rebuild, or that lack new ones."""
 
 
-def read_untrusted(catalog: Catalog, data: bytes, time_share: float = 1.0) -> Loaded:
-    """Decode a state, within this share of the time limit. Raises only Mismatch."""
+def read_untrusted(
+    catalog: Catalog, data: bytes, time_share: float = 1.0, finish: Callable[[Loaded], None] | None = None
+) -> Loaded:
+    """Decode a state, within this share of the time limit. Raises only Mismatch.
+
+    Args:
+        finish: Completes the unfinished objects. It has no time limit, and may change their hashes.
+    """
     seconds = time_share * (LOAD_BASE_S + LOAD_S_PER_MB * len(data) / 1e6)
     try:
-        return _Reader(catalog, Deadline(seconds)).read(decode_tables_untrusted(data))
+        return _Reader(catalog, Deadline(seconds)).read(decode_tables_untrusted(data), finish)
     except OutOfTime:
-        raise Mismatch(f"takes more than {seconds:.1f} s to load", "state") from None
+        raise Unreadable(f"takes more than {seconds:.1f} s to load", "state") from None
+    except Incomplete:
+        raise
     except Mismatch as error:
-        raise Mismatch(error.problem, "state") from error.__cause__
+        raise Unreadable(error.problem, error.path or "state") from error.__cause__
     except BaseException as error:
         if is_interruption(error):
             raise
-        raise Mismatch(f"cannot be loaded: {describe(error)!r:.200}", "state") from error
+        raise Unreadable(f"cannot be loaded: {summarize(error)}", "state") from error
 
 
 class _Reader:
@@ -67,7 +80,7 @@ class _Reader:
         self._shared_rows: dict[int, int] = {}
         """The row of each object that has a number."""
 
-    def read(self, tables: Tables) -> Loaded:
+    def read(self, tables: Tables, finish: Callable[[Loaded], None] | None) -> Loaded:
         if not tables.values or tables.values.count(LINK) != len(tables.links):
             raise malformed("the links do not match the values")
         codes = {form: code for code, form in enumerate(tables.forms) if form is not None}
@@ -84,10 +97,16 @@ class _Reader:
             raise malformed("it has rows, but no root")
         self._link(iter(targets[1:]))
         objects = self._objects
-        Assembly(self._catalog, objects, self._nodes, self._contents, self._deadline).run()
+        assembly = Assembly(self._catalog, objects, self._nodes, self._contents, self._deadline)
+        assembly.run()
         numbers = {id(objects[row]): number for number, row in self._shared_rows.items()}
         unfinished = [(objects[row], form) for row, form in self._unfinished]
-        return Loaded(objects[0] if objects else root, Numbering(codes, numbers), unfinished)
+        loaded = Loaded(objects[0] if objects else root, Numbering(codes, numbers), unfinished)
+        if finish is not None and unfinished:
+            finish(loaded)
+            self._deadline.restart()
+            assembly.verify()
+        return loaded
 
     def _targets(self, links: Sequence[int]) -> list[int]:
         """Return the row to which each link leads."""
@@ -166,6 +185,6 @@ class _Reader:
                 if value is LINK:
                     row = next(targets)
                     values[at] = objects[row]
-                    node.targets.append(row)
+                    node.targets[at] = row
             if not node.form.is_verbatim:
                 node.values = node.form.arrange(values)

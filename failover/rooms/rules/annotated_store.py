@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from failover import UsageError
 from failover.logs import player_logger
 from failover.rooms.objects.catalog import Catalog
-from failover.rooms.objects.encoding import STATE_MAX, is_object_graph
+from failover.rooms.objects.encoding import STATE_MAX, Unreadable, is_object_graph
 from failover.rooms.objects.outside import Constants
 from failover.rooms.objects.problems import Survey
 from failover.rooms.protocol.state import RoomState
@@ -142,5 +142,5 @@ class AnnotatedStore:
 
 def _decode(room: RoomState) -> Plain:
     if is_object_graph(room.game):
-        raise Mismatch("was stored with state_types, which the game must therefore keep", "state")
+        raise Unreadable("was stored with state_types, which the game must therefore keep", "state")
     return Plain(decode_untrusted(room.game))

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from failover import WrongVersion
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
+from failover.rooms.objects.encoding import Unreadable
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.annotated_store import OnDrop
 from failover.rooms.rules.saved_calls import SavedCalls
@@ -143,6 +144,8 @@ def _needs_migrate(schema: Schema, room: RoomState, part: _Part) -> bool:
 def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> WrongVersion:
     version = schema.game.version
     method = schema.qualified(part.migrate)
+    if isinstance(problem, Unreadable):
+        return WrongVersion(f"The room does not fit the game's classes: {problem}. The saved game is unchanged.")
     if _needs_migrate(schema, room, part):
         remedy = f"Correct {method}."
     elif room.is_legacy:

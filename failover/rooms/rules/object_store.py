@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+import traceback
 import typing
-from collections.abc import Callable, Iterable
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from types import UnionType
 from typing import Any, NamedTuple, TypeVar
 
 from failover import UsageError
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
+from failover.rooms.objects.assembly import summarize
 from failover.rooms.objects.catalog import Catalog, is_entry
 from failover.rooms.objects.declarations import Transient
 from failover.rooms.objects.encoding import Numbering, is_object_graph
 from failover.rooms.objects.forms import Form
-from failover.rooms.objects.outside import Constants, check_globals, snapshot_globals
+from failover.rooms.objects.outside import Constants, check_globals, mutable_globals, snapshot_globals
 from failover.rooms.objects.problems import Survey
-from failover.rooms.objects.reader import Loaded, read_untrusted
+from failover.rooms.objects.reader import Incomplete, Loaded, read_untrusted
 from failover.rooms.objects.writer import Written, write
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.annotated_store import AnnotatedStore, OnDrop
@@ -69,11 +72,14 @@ class ObjectStore:
         self._game = game
         self._is_strict = is_strict
         root = typing.get_origin(annotation) or annotation
-        is_class = isinstance(root, type) and root.__module__ not in ("builtins", "typing", "types")
+        is_class = (
+            isinstance(root, type) and root.__module__ not in ("builtins", "typing") and root is not UnionType
+        )
         is_checkable = is_class and not typing.is_typeddict(root) and not getattr(root, "_is_protocol", False)
         self._root: Any = root if is_checkable else object
         self._catalog = Catalog([*entries, root] if is_checkable else entries)
         self._constants = Constants(self._catalog)
+        self._globals = mutable_globals(self._catalog)
         self._annotated = annotated_store_for(game, annotation)
         self.converter = self._annotated.converter
         """Reads the rooms that the game saved before it had `state_types`."""
@@ -85,32 +91,43 @@ class ObjectStore:
 
     def load(self, room: RoomState, on_drop: OnDrop = lambda path: None) -> Any:
         """Return new objects, which share nothing but constants with any others. Raises Mismatch."""
-        if is_object_graph(room.game):
+        if is_object_graph(room.game) or room.shape == self.shape:
             return self._read(room.game).state
+        if room.shape != self._annotated.shape and any(each.kind == "any" for each in self.converter.root.walk()):
+            # Without its annotation, a saved dataclass would silently become a dict.
+            raise Mismatch("was saved under other annotations, before the game had state_types", "state")
         state = self._annotated.load(room, on_drop)
         return self._read(self._write(state, Numbering()).data).state
 
     def dump(self, state: object) -> bytes:
         """Encode a state, and check that it loads. Raises Mismatch, which lists every problem."""
         data = self._write(state, Numbering()).data
-        self._keep(data, self._read(data, TRIAL_TIME_SHARE))
+        self._keep(data)
         return data
 
     def create(self, setup: Callable[[], object]) -> bytes:
         """Encode a new state. The host continues with a copy, because `setup` may have used global lists."""
-        return self.dump(self._call(setup))
+        with self._watching_globals():
+            data = self._write(setup(), Numbering()).data
+        self._keep(data)
+        return data
 
     def edit(self, room: RoomState, change: Callable[[Any], T]) -> tuple[bytes, T]:
         """Change the working objects. If anything fails, they are discarded, which undoes the change."""
         working = self._working.pop(id(room.game), None) or self._reload(room)
-        result = self._call(lambda: change(working.state))
-        written = self._write(working.state, working.numbering)
+        try:
+            with self._watching_globals():
+                result = change(working.state)
+                written = self._write(working.state, working.numbering)
+        except BaseException:
+            self._constants.restore()
+            raise
         data = written.data
-        if self._is_strict:
-            self._keep(data, self._read(data, TRIAL_TIME_SHARE))
+        if self._is_strict or not written.objects.keys().isdisjoint(self._globals.keys()):
+            self._keep(data)
             return data, result
         if data != working.data and (written.is_delicate or len(written.objects) >= TRIAL_OBJECTS_MIN):
-            read_untrusted(self._catalog, data, TRIAL_TIME_SHARE)
+            self._read(data, TRIAL_TIME_SHARE)
         self._working = {id(data): _Working(data, working.state, written.numbering)}
         return data, result
 
@@ -147,15 +164,16 @@ class ObjectStore:
                 return state
             raise
 
-    def _call(self, function: Callable[[], T]) -> T:
-        if not self._is_strict:
-            return function()
-        before = snapshot_globals(self._catalog)
-        result = function()
-        check_globals(self._catalog, before)
-        return result
+    @contextmanager
+    def _watching_globals(self) -> Iterator[None]:
+        before = snapshot_globals(self._catalog) if self._is_strict else None
+        yield
+        if before is not None:
+            check_globals(self._catalog, before)
 
-    def _keep(self, data: bytes, loaded: Loaded) -> None:
+    def _keep(self, data: bytes) -> None:
+        """Continue with objects that are loaded from `data`."""
+        loaded = self._read(data, TRIAL_TIME_SHARE)
         self._working = {id(data): _Working(data, loaded.state, loaded.numbering)}
 
     def _reload(self, room: RoomState) -> _Working:
@@ -173,17 +191,19 @@ class ObjectStore:
                 raise Mismatch(problem, "state") from None
         summary = ""
         if len(survey.problems) > 1 and survey.entries:
-            summary = f"In all, add to {self._game.__name__}.state_types: {', '.join(survey.entries)}"
+            summary = f"The suggested entries for {self._game.__name__}.state_types: {', '.join(survey.entries)}"
         raise combined("state", survey.problems, summary)
 
     def _read(self, data: bytes, time_share: float = 1.0) -> Loaded:
-        loaded = read_untrusted(self._catalog, data, time_share)
+        loaded = read_untrusted(self._catalog, data, time_share, self._finish)
         self._check_root(loaded.state)
+        return loaded
+
+    def _finish(self, loaded: Loaded) -> None:
         _check_complete(loaded.unfinished)
         for value, form in loaded.unfinished:
             for entry in form.kind.rebuilds:
                 self._rebuild(value, form, entry)
-        return loaded
 
     def _check_root(self, state: object) -> None:
         if not issubclass(type(state), self._root):
@@ -203,10 +223,11 @@ class ObjectStore:
                 raise
             attribute = f"{form.kind.cls.__name__}.{entry.name}"
             if self._is_strict:
-                raise Mismatch(f"cannot be rebuilt: {describe(error)}", attribute) from error
+                raise Mismatch(f"cannot be rebuilt: {summarize(error)}", attribute) from error
             if entry not in self._failed_rebuilds:
                 self._failed_rebuilds.add(entry)
-                log.exception("cannot rebuild %s; the room stays open", attribute)
+                frames = "".join(traceback.format_tb(error.__traceback__))
+                log.error("cannot rebuild %s; the room stays open\n%s%s", attribute, frames, summarize(error))
 
 
 def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:
@@ -218,4 +239,4 @@ def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:
     }
     if lacking:
         names = ", ".join(sorted(lacking))
-        raise Mismatch(f"lacks {names}; a new attribute needs a default in its class, or a migration", "state")
+        raise Incomplete(f"lacks {names}; a new attribute needs a default in its class, or a migration", "state")

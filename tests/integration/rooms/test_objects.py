@@ -154,6 +154,34 @@ async def test_migrate_turns_an_annotated_state_into_ordinary_objects(party, edi
 
     await save(party, game_of(module_of(monkeypatch, ANNOTATED), state_types=None))
     model = edited()
-    with pytest.raises(WrongVersion, match="state must be a World, got dict"):
+    with pytest.raises(WrongVersion, match="saved under other annotations"):
         await resume(party, game_of(model))
     assert (await resume(party, game_of(model, version=2, migrate=migrate))).units[0].health == 8
+
+
+async def test_loosening_annotations_while_adding_state_types_does_not_turn_objects_into_dicts(party, monkeypatch):
+    await save(party, game_of(module_of(monkeypatch, ANNOTATED), state_types=None))
+    loosened = module_of(monkeypatch, ANNOTATED.replace("current: Knight", "current: object"))
+    with pytest.raises(WrongVersion, match="saved under other annotations"):
+        await resume(party, game_of(loosened))
+
+
+ATTRS = """
+import attrs
+
+@attrs.frozen(cache_hash=True)
+class Card:
+    name: str
+
+class World:
+    def __init__(self):
+        self.cards = {Card("ace")}
+"""
+
+
+async def test_an_attrs_class_gets_its_new_fields_and_a_new_hash(party, monkeypatch):
+    await save(party, game_of(module_of(monkeypatch, ATTRS)), "pass")
+    with pytest.raises(WrongVersion, match="cost"):
+        await resume(party, game_of(module_of(monkeypatch, ATTRS.replace("str", "str; cost: int"))))
+    model = module_of(monkeypatch, ATTRS.replace("str", "str; cost: int = 2"))
+    assert model.Card("ace", 2) in (await resume(party, game_of(model), "pass")).cards

@@ -95,7 +95,23 @@ def test_heavily_shared_data_stays_small():
     assert left is right and len(data) < 2_000
 
 
+def with_attributes_that_lead_back(depth, width):
+    """Return nested tuples. A walk that followed their attributes would see each of them as flat."""
+    tuples = [zoo.Route()]
+    for _ in range(depth):
+        tuples.append(zoo.Route([tuples[-1]] * width))
+        tuples[-2].outer = tuples[-1]
+    return [tuples[0], tuples[-1]]
+
+
+def colliding_frozenset():
+    return frozenset(number * sys.hash_info.modulus for number in range(1_000))
+
+
 BOMBS = {
+    "disguised tuples": lambda: as_set(with_attributes_that_lead_back(16, 8)),
+    "disguised depth": lambda: as_set(with_attributes_that_lead_back(100, 1)),
+    "colliding frozensets": lambda: as_set([(colliding_frozenset(),) * 100 for _ in range(2)]),
     "shared tuples": lambda: as_set([nested(lambda part: (part,) * 8, 20)]),
     "deep tuples": lambda: as_set([zoo.Named(nested(lambda part: (part,), 100))]),
     "shared lists": lambda: as_set([zoo.Named(nested(lambda part: [part, part], 60))]),
@@ -119,6 +135,22 @@ def test_hashing_ends_at_the_time_limit(name):
     with pytest.raises(Mismatch, match="takes more than"):
         read_untrusted(CATALOG, SLOW_KEYS[name](), time_share=0.05)
     assert sys.getprofile() is None
+
+
+def test_a_numpy_key_is_compared_only_with_other_scalars():
+    assert len(read_untrusted(CATALOG, dump({(np.int64(-1), 0), (np.int64(-2), 0)})).state) == 2
+    with pytest.raises(Mismatch, match="another shape"):
+        read_untrusted(CATALOG, as_set([np.int64(5), zoo.Named(5)]))
+
+
+def test_an_error_message_does_not_print_stored_objects(monkeypatch):
+    data = dump(zoo.Box(zoo.Plain()))
+    monkeypatch.setattr(zoo.Box, "__init__", lambda self, contents: {}[contents])
+    monkeypatch.setattr(zoo.Plain, "__repr__", zoo.Plain.act)
+    zoo.calls.clear()
+    with pytest.raises(Mismatch, match="KeyError"):
+        read_untrusted(CATALOG, data)
+    assert zoo.calls == []
 
 
 def test_mutated_states_load_or_are_refused():

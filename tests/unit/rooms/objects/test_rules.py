@@ -15,7 +15,7 @@ from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.graphs import game_of, module_of
 
 MODEL = """
-import itertools, socket, threading
+import collections, enum, itertools, socket, threading
 import pygame
 
 ids = itertools.count()
@@ -54,7 +54,11 @@ class World:
 
 def score(): pass
 
-GHOST = Unit(None)
+class Team(enum.Enum):
+    RED = 1
+    def __init__(self, value): self.points = 0
+
+GHOST = Unit([pygame.Rect(0, 0, 1, 1)])
 """
 
 
@@ -76,6 +80,7 @@ def local(model, *entries):
         ("raise SystemExit", "SystemExit"),
         ("world.units[1].link = s = socket.socket(); s.close()", r"state.units\[1\].link is a socket"),
         ("world.plans = {'a': (x for x in [])}", r"state.plans\['a'\] is a generator"),
+        ("world.d = collections.defaultdict(); world.d.default_factory = 0", "state.d has a default_factory"),
         ("world.heal = 1", "state.heal hides a method"),
         ("world.name = chr(0xD800)", "state.name is not valid Unicode"),
         ("world.gold = 1 << 70_000", "state.gold has more than 65,536 bits"),
@@ -101,6 +106,37 @@ def test_the_hosts_objects_are_shared_with_no_view_and_no_global(model):
     view.current.health = 0
     host.move("run", code="world.level[0] += 1")
     assert (model.LEVEL, view.level, host.state.level, host.state.current.health) == ([0], [1], [2], 10)
+
+
+def test_the_host_copies_a_global_that_a_move_puts_in_the_state(model):
+    host = Driver(game_of(model))
+    host.move("run", code="world.level = LEVEL")
+    host.move("run", code="world.level.pop()")
+    assert (model.LEVEL, host.state.level) == ([0], [])
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "GHOST.health = 0",
+        "GHOST.new = 1; 1 / 0",
+        "GHOST.world.pop()",
+        "GHOST.world[0].x = 5",
+        "Team.RED.points = 1",
+    ],
+)
+def test_a_move_that_changes_a_constant_fails_and_is_undone(model, change):
+    host = Driver(game_of(model))
+    host.move("run", code="world.target = [GHOST, Team.RED]")
+    assert host.move("run", code=change)
+    assert host.move("run", code="world.current.health = 1") is None
+    assert (vars(model.GHOST), model.Team.RED.points) == ({"world": [(0, 0, 1, 1)], "health": 10}, 0)
+
+
+def test_a_key_is_found_even_if_its_hash_uses_a_rebuilt_attribute(model):
+    room, run = local(model, transient(model.Key, "name", rebuild=lambda key: 7))
+    run("world.keys = {Key(7): 1}")
+    assert model.Key(7) in room.state.keys
 
 
 def test_a_state_whose_adapter_cannot_load_it_is_never_committed(model):
@@ -179,6 +215,19 @@ def test_changing_a_global_or_a_class_fails_a_test_unless_it_is_declared(model, 
     local(model, eval(re.search(r"transient\(.*\)", str(raised.value))[0]))[1](code)
 
 
+def test_the_values_of_a_listed_table_keep_their_identity(model):
+    model.CARDS = [model.Unit(None)]
+    model.EFFECTS = {1: lambda: 0}
+    room, run = local(model, {"CARDS": model.CARDS, "EFFECTS": model.EFFECTS})
+    run("world.hand = [CARDS[0], EFFECTS[1]]")
+    assert room.state.hand == [model.CARDS[0], model.EFFECTS[1]]
+
+
+def test_each_attribute_that_holds_the_same_image_is_reported(model):
+    with pytest.raises(UsageError, match=r"(?s)state\.image is.*state\.frames\[0\] is"):
+        local(model)[1]("world.image = pygame.Surface((1, 1)); world.frames = [world.image]")
+
+
 def test_a_local_room_reloads_the_state_after_every_call(model):
     room, run = local(model)
     run("world.level = LEVEL; world.target = GHOST")
@@ -213,7 +262,6 @@ def annotated(annotation, state, **attributes):
 
 def test_a_game_without_state_types_is_told_all_of_its_problems_and_the_line_to_add():
     board = make_dataclass("Board", [("pieces", list[Piece]), ("tile", int), ("name", str)])
-    board.__module__ = __name__
     state = board([Piece(0), King(1), King(2)], Tile.WALL, 5)
     state.extra = state.other = 1
     with pytest.raises(UsageError) as raised:

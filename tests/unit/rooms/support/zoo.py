@@ -70,6 +70,10 @@ class Pair(NamedTuple):
     right: object
 
 
+class Route(tuple):
+    pass
+
+
 class Hand(list):
     extend = append = clear = Plain.act
 
