@@ -53,6 +53,8 @@ def check_collisions(keys: list[Any]) -> None:
         if all(issubclass(kind, tuple) for kind in kinds):
             if len(set(map(tuple.__len__, values))) == 1:
                 return all(map(are_alike, zip(*map(tuple.__iter__, values), strict=True)))
+        elif kinds == {frozenset}:
+            return are_alike([member for value in values for member in value])
         elif all(kind in ATOMS or issubclass(kind, numpy.generic) for kind in kinds):
             return True
         return not any(map(has_numpy, values))

@@ -18,8 +18,8 @@ from failover.rooms.objects.arrays import check_collisions
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.deadline import Deadline, OutOfTime
 from failover.rooms.objects.forms import Form
-from failover.rooms.objects.graph import Node, check_nesting, post_order
-from failover.rooms.values.shapes import Mismatch
+from failover.rooms.objects.graph import Node, check_nesting, post_order, too_deep
+from failover.rooms.values.shapes import DEPTH_MAX, Mismatch
 
 
 def assign(form: Form, value: Any, values: Sequence[Any]) -> None:
@@ -172,6 +172,8 @@ class Assembly:
     def _build(self, node: Node, items: Iterable[Any]) -> None:
         form = node.form
         assert form.codec is not None
+        if node.depth > DEPTH_MAX and form.codec.make is not None:
+            raise too_deep()
         try:
             if form.codec.fill is not None:
                 form.codec.fill(self._objects[node.row], items)
@@ -192,6 +194,7 @@ class Assembly:
             holder = self._nodes[row]
             holder.values[at] = value
             if at >= len(holder.form.names):
+                holder.depth = max(holder.depth, node.depth + 1)
                 holder.missing -= 1
                 if not holder.missing:
                     self._ready.append(holder)

@@ -68,6 +68,7 @@ class Catalog:
         known = {*self.kinds, *map(type, self.named.values())}
         self._simple_keys = ATOMS | {cls for cls in known if _compares_like(cls, object, enum.Enum, int, str)}
         self._tuple_keys = {cls for cls in known if issubclass(cls, tuple) and _compares_like(cls, tuple)}
+        self._tuple_keys -= {cls for cls, kind in self.kinds.items() if kind.transients}
         self._shallow = {cls for cls, codec in self.codecs.items() if codec.is_shallow}
 
     def new_kind(self, cls: type) -> Kind:

@@ -20,7 +20,7 @@ CYCLIC_MAX = 2_000
 class Node:
     """An object under construction that refers to other objects."""
 
-    __slots__ = ("form", "holders", "is_built", "missing", "row", "targets", "values")
+    __slots__ = ("depth", "form", "holders", "is_built", "missing", "row", "targets", "values")
     __hash__ = None  # type: ignore[assignment]  # so that a `__hash__` fails if it reaches a placeholder
 
     def __init__(self, row: int, form: Form, values: list[Any]) -> None:
@@ -34,6 +34,8 @@ class Node:
         """The row and the position of each value that is waiting for this object to be created."""
         self.missing = 0
         """How many of the items are placeholders."""
+        self.depth = 1
+        """The length of the longest chain of placeholders that ends here. Python hashes tuples recursively."""
         self.is_built = form.codec is None
 
     @property
@@ -86,15 +88,20 @@ def check_nesting(nodes: list[Node], contents: Sequence[Sequence[Any]], deadline
         deadline.check()
         return {node.row: node.item_rows() for node in nodes if node.form.codec and is_wanted(node.form.codec)}
 
-    _check_depth(edges(lambda codec: codec.is_shallow and codec.make is not None))
     _check_depth(edges(lambda codec: codec.is_shallow))
-    weights = list(_weights(edges(lambda codec: True), contents, ()).values())
+    immutable = edges(lambda codec: codec.make is not None)
+    weights = list(_weights(immutable, contents, ()).values())
     # Adding one key can compare it with all the others, and comparing two frozensets can take quadratic time.
     frozensets = edges(lambda codec: codec.cls is frozenset)
-    key_weights = _weights(edges(lambda codec: codec.make is not None), contents, frozensets)
+    key_weights = _weights(immutable, contents, frozensets)
     weights += [sum(key_weights.get(row, 1) for row in node.key_rows()) for node in nodes]
     if max(weights) > WEIGHT_MAX:
-        raise Mismatch(f"holds keys whose containers expand to more than {WEIGHT_MAX:,} values")
+        raise Mismatch(f"holds keys or tuples that expand to more than {WEIGHT_MAX:,} values")
+
+
+def too_deep() -> Mismatch:
+    """Return the error for nesting that could overflow the interpreter's stack."""
+    return Mismatch(f"holds tuples, deques or the like that are nested more than {DEPTH_MAX} deep; use lists")
 
 
 def _check_depth(edges: Edges) -> None:
@@ -104,9 +111,7 @@ def _check_depth(edges: Edges) -> None:
         is_in_cycle = not all(map(depths.__contains__, targets))
         depths[row] = 1 + max((depths.get(each, 0) for each in targets), default=-1)
         if depths[row] > DEPTH_MAX or (is_in_cycle and len(edges) > CYCLIC_MAX):
-            raise Mismatch(
-                f"holds tuples, deques or the like that are nested more than {DEPTH_MAX} deep; use lists"
-            )
+            raise too_deep()
 
 
 def _weights(edges: Edges, contents: Sequence[Sequence[Any]], quadratic: Collection[int]) -> dict[int, int]:

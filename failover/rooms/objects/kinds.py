@@ -89,7 +89,10 @@ class Kind:
         return items
 
     def split(self, value: Any) -> tuple[bytes, Iterable[Any]]:
-        """Return an instance's encoded `FormName`, and the attribute values that go with it. Raises Mismatch."""
+        """Return an instance's encoded `FormName`, and the attribute values that go with it. Raises Mismatch.
+
+        The values are a list only if some attributes are transient.
+        """
         if self._has_only_dict:
             attributes = value.__dict__
         elif self._is_bare:

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import count, filterfalse, repeat
 from typing import Any, NamedTuple
 
 from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.encoding import ATOMS, LINK, OBJECTS_MAX, Numbering, Tables, encode_tables
 from failover.rooms.objects.outside import Constants
-from failover.rooms.values.shapes import Mismatch
+from failover.rooms.values.shapes import DEPTH_MAX, Mismatch
+
+_COLLISIONS_MAX = 1_000
 
 
 class Written(NamedTuple):
@@ -48,7 +51,8 @@ def write(catalog: Catalog, constants: Constants, state: object, previous: Numbe
 
     numbers = _number_shared(links, previous.numbers) if len(links) > len(seen) else {}
     tables = Tables(writer.codes.table(), list(map(numbers.get, links, repeat(0))), values)
-    return Written(encode_tables(tables), Numbering(dict(writer.codes), numbers), writer.is_delicate, seen)
+    is_delicate = writer.is_delicate or _may_be_too_deep(writer.immutable)
+    return Written(encode_tables(tables), Numbering(dict(writer.codes), numbers), is_delicate, seen)
 
 
 class _Codes(dict[bytes, int]):
@@ -76,6 +80,8 @@ class _RowWriter:
         self._constants = constants
         self.codes = _Codes(previous_codes)
         self.is_delicate = False
+        self.immutable: dict[int, Iterable[Any]] = {}
+        """The items of the tuples and other such values that may hold objects, by `id`."""
 
     def rows_of(self, objects: dict[int, Any]) -> list[Any]:
         """Return the rows of these objects, end to end. They still hold objects in place of links."""
@@ -84,10 +90,18 @@ class _RowWriter:
         named = catalog.constants
         codes = self.codes
         rows: list[Any] = []
+        # Neighbors tend to be alike, so the code of the last plain instance is tried first.
+        last_class: type | None = None
+        last_names: list[str] = []
+        last_code = 0
         for key, value in objects.items():
             if key in named:
                 self._constants.check(value)
                 rows.append(codes[named[key]])
+                continue
+            if type(value) is last_class and [*value.__dict__] == last_names:
+                rows.append(last_code)
+                rows += value.__dict__.values()
                 continue
             kind = kinds[type(value)]
             form, attributes = kind.split(value)
@@ -98,9 +112,34 @@ class _RowWriter:
                 items = kind.items(value)
                 rows.append(len(items))
                 rows += items
+                if codec.make is not None and codec.takes_objects and not ATOMS.issuperset(map(type, items)):
+                    self.immutable[key] = items
+                elif kind.tuple_fields:
+                    self.immutable[key] = attributes
                 if (codec.keys or codec.is_shallow) and not self.is_delicate:
-                    self.is_delicate = catalog.is_delicate(codec, items)
+                    self.is_delicate = catalog.is_delicate(codec, items) or _has_many_collisions(codec, items)
+            elif not kind.slots and kind.dict_of and type(attributes) is not list:  # nothing was left out
+                last_class = kind.cls
+                last_names = [*value.__dict__]
+                last_code = codes[form]
         return rows
+
+
+def _has_many_collisions(codec: Codec, items: Sequence[Any]) -> bool:
+    """Return whether filling a set or a dict could take quadratic time, and so exceed the limit for loading."""
+    if codec.keys is None or len(items) <= _COLLISIONS_MAX:
+        return False
+    keys = items[codec.keys]
+    return len(keys) - len(set(map(hash, keys))) > _COLLISIONS_MAX
+
+
+def _may_be_too_deep(immutable: dict[int, Iterable[Any]]) -> bool:
+    level = set(immutable)
+    for _ in range(DEPTH_MAX - 2):  # the innermost value is not in `immutable`
+        if not level:
+            break
+        level = {id(item) for key in level for item in immutable[key] if id(item) in immutable}
+    return bool(level)
 
 
 def _number_shared(links: Iterable[int], previous: dict[int, int]) -> dict[int, int]:

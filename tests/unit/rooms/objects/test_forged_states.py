@@ -90,7 +90,7 @@ def test_an_oversized_state_is_refused_before_anything_is_built():
 
 
 def test_heavily_shared_data_stays_small():
-    data = dump(nested(lambda half: (half, half), 200))
+    data = dump(nested(lambda half: [half, half], 200))
     left, right = read_untrusted(CATALOG, data).state
     assert left is right and len(data) < 2_000
 
@@ -114,7 +114,8 @@ BOMBS = {
     "colliding frozensets": lambda: as_set([(colliding_frozenset(),) * 100 for _ in range(2)]),
     "shared tuples": lambda: as_set([nested(lambda part: (part,) * 8, 20)]),
     "deep tuples": lambda: as_set([zoo.Named(nested(lambda part: (part,), 100))]),
-    "shared lists": lambda: as_set([zoo.Named(nested(lambda part: [part, part], 60))]),
+    "shared tuples in a key": lambda: as_set([zoo.Named(nested(lambda part: (part,) * 8, 20))]),
+    "deep tuples outside a key": lambda: dump(nested(lambda part: zoo.Pair(part, 0), 100)),
     "deep deques": lambda: dump(nested(lambda part: deque([part]), 100)),
     "deep arrays": lambda: dump(nested(lambda part: np.fromiter([part], object), 100)),
 }

@@ -76,7 +76,8 @@ def test_any_graph_comes_back_the_same(atoms, steps, edges, random):
 
 
 @pytest.mark.parametrize(
-    "link", [lambda rest: zoo.Plain(next=rest), lambda rest: [rest], lambda rest: (rest,), lambda rest: {1: rest}]
+    "link",
+    [lambda rest: zoo.Plain(next=rest), lambda rest: [rest], lambda rest: ([rest],), lambda rest: {1: rest}],
 )
 def test_a_chain_of_ten_thousand_objects_needs_no_recursion(link):
     chain = None
@@ -93,6 +94,14 @@ def test_a_ring_can_pass_through_sets_and_keys_whose_hashes_need_other_sets(cont
         next(iter(each.name)).owner = each
     graph = [ring, [next(iter(each.name)) for each in ring]]
     assert_same_graph(graph, reloaded(graph))
+
+
+def test_a_map_of_linked_cells_is_not_mistaken_for_an_expensive_key():
+    cells = {zoo.Frozen(x, y): {} for x in range(20) for y in range(20)}
+    for place, cell in cells.items():
+        steps = [(0, 1), (1, 0), (0, -1), (-1, 0)]
+        cell["exits"] = [cells.get(zoo.Frozen(place.left + dx, place.right + dy)) for dx, dy in steps]
+    assert_same_graph(cells, reloaded(cells))
 
 
 def test_a_key_that_was_hashed_before_its_own_set_was_filled_is_found(monkeypatch):

@@ -81,6 +81,7 @@ def local(model, *entries):
         ("world.units[1].link = s = socket.socket(); s.close()", r"state.units\[1\].link is a socket"),
         ("world.plans = {'a': (x for x in [])}", r"state.plans\['a'\] is a generator"),
         ("world.d = collections.defaultdict(); world.d.default_factory = 0", "state.d has a default_factory"),
+        ("pass\nfor _ in range(34): world.target = (world.target,)", "nested more than 32 deep"),
         ("world.heal = 1", "state.heal hides a method"),
         ("world.name = chr(0xD800)", "state.name is not valid Unicode"),
         ("world.gold = 1 << 70_000", "state.gold has more than 65,536 bits"),
@@ -137,6 +138,13 @@ def test_a_key_is_found_even_if_its_hash_uses_a_rebuilt_attribute(model):
     room, run = local(model, transient(model.Key, "name", rebuild=lambda key: 7))
     run("world.keys = {Key(7): 1}")
     assert model.Key(7) in room.state.keys
+
+
+def test_a_state_whose_keys_collide_is_committed_only_if_it_loads_in_time(model, monkeypatch):
+    host = Driver(game_of(model))
+    monkeypatch.setattr("failover.rooms.rules.object_store.TRIAL_TIME_SHARE", 0)
+    assert host.move("run", code="world.keys = set(range(2000))") is None
+    assert "takes more than" in host.move("run", code="world.keys = {n * (2**61 - 1) for n in range(2000)}")
 
 
 def test_a_state_whose_adapter_cannot_load_it_is_never_committed(model):
