@@ -155,7 +155,13 @@ class ObjectStore:
         # Adapting would copy shared objects, so it is only for a result that may still hold plain data.
         problems = converter.problems(state)
         may_have_labels = converter.layout.has_positions
-        if not problems or (all(each.is_about_objects for each in problems) and not may_have_labels):
+        has_tuples = any(each.kind == "tuple" or each.cls is tuple for each in converter.root.walk())
+        if not problems and not has_tuples:
+            return state
+        if not problems:
+            adapted = converter.adapt(state, on_drop)
+            return state if adapted == state else adapted  # a saved tuple is a list, which the check accepts
+        if all(each.is_about_objects for each in problems) and not may_have_labels:
             return state
         try:
             return converter.adapt(state, on_drop)

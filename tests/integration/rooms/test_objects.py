@@ -159,6 +159,13 @@ async def test_migrate_turns_an_annotated_state_into_ordinary_objects(party, edi
     assert (await resume(party, game_of(model, version=2, migrate=migrate))).units[0].health == 8
 
 
+async def test_tuples_stay_tuples_if_migrate_runs_when_the_game_adds_state_types(party, monkeypatch):
+    model = module_of(monkeypatch, "World = dict[str, tuple[int, int]]")
+    await save(party, game_of(model, state_types=None), "world['king'] = (1, 2)")
+    game = game_of(model, version=2, migrate=lambda self, world, version: world)
+    assert await resume(party, game, "pass") == {"king": (1, 2)}
+
+
 async def test_loosening_annotations_while_adding_state_types_does_not_turn_objects_into_dicts(party, monkeypatch):
     await save(party, game_of(module_of(monkeypatch, ANNOTATED), state_types=None))
     loosened = module_of(monkeypatch, ANNOTATED.replace("current: Knight", "current: object"))
