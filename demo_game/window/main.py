@@ -196,6 +196,11 @@ class GameWindow(TypingWindow):
                 request_attention(self, wanted=self._attention_requested)
         return changed
 
+    def _event_text_symbol(self, event: object) -> tuple[str | None, int | None]:
+        # pyglet enables the input method when the window gains focus, and a key can arrive before the next poll.
+        self.set_text_input(self.game.is_typing)
+        return super()._event_text_symbol(event)
+
     _attention_requested = False
     _is_in_front = True
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.support.tiers import long
+from tests.support.waiting import wait_for
 from tests.system.ui.support.screen import HEIGHT, WIDTH, Screen, Window
 
 pytestmark = pytest.mark.usefixtures("blank_windows")
@@ -65,7 +67,16 @@ def test_dead_keys_do_not_swallow_shortcuts_on_the_board(screen: Screen, keyboar
     keyboard()
     window.display.run("xdotool", "mousemove", str(WIDTH - 1), str(HEIGHT - 1))  # outside the window
     turn = window.table["turn"]
-    window.keys("dead_acute", "space")
+    # pyglet enables the input method when the window gains focus. Queue a key right behind that event.
+    window.activate()
+    window.display.run("xdotool", "windowminimize", window.id)
+    wait_for(lambda: window.focused() != window.id, "the window to lose focus")
+    window.process.send_signal(signal.SIGSTOP)
+    try:
+        window.keys("dead_acute")
+    finally:
+        window.process.send_signal(signal.SIGCONT)
+    window.keys("space")
     window.see(lambda f: f["table"]["turn"] > turn or None, "the end of the turn")
     window.keys("dead_acute", "t")
     window.see(lambda f: f["focus"] == "chat", "the chat field")
