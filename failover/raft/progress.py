@@ -48,6 +48,8 @@ FAST_RETRANSMIT_BYTES_MAX = 1024
 
 The network layer splits larger appends into chunks, and retransmits lost chunks itself.
 """
+REPAIR_TIMEOUTS = 4
+"""For how many retransmission timeouts the network layer may try to repair such an append."""
 
 
 class Sending(Enum):
@@ -309,6 +311,18 @@ class Progress:
             return None
         missing.at, missing.is_retransmitted = now, True
         return missing.last_index
+
+    def record_gap(self, after: LogIndex, now: float) -> None:
+        """Postpone the timeout while the network layer repairs a large append that follows index `after`.
+
+        The follower's report shows that later appends arrive. A timeout would send all of them again, and stop
+        the pipeline for a round trip.
+        """
+        missing = next((sent for sent in self._in_flight if sent.last_index > after), None)
+        if missing is not None and missing.size > FAST_RETRANSMIT_BYTES_MAX:
+            timeout_s = self._timeout_s()
+            repaired_at = min(now + timeout_s, missing.at + REPAIR_TIMEOUTS * timeout_s)
+            self.retransmit_at = max(self.retransmit_at, repaired_at)
 
     def on_timeout(self, base_index: LogIndex) -> None:
         """Treat the appends in flight as lost: probe from the last known match, and double the timeout.

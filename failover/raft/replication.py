@@ -106,6 +106,7 @@ class Replication:
         The entries were probably lost, because the follower has already received a later append.
         """
         log = self._state.log
+        progress.record_gap(after, now)
         upto = progress.fast_retransmit(after, end, now) if after >= log.base_index else None
         if upto is not None:
             self._state.send_now(member, self._append_after(after, tuple(log.between(after, upto))))
@@ -186,6 +187,10 @@ class Replication:
                 progress.record_snapshot_probe(now)
             else:
                 progress.on_timeout(log.base_index)
+        self._send_due_notices(now)
+
+    def _send_due_notices(self, now: float) -> None:
+        state = self._state
         if now >= self.notice_at:
             self.notice_at = math.inf
             # Followers share one message object, so that it is encoded only once.
@@ -227,6 +232,8 @@ class Replication:
                     message = shared[after] = self._append_after(after, entries)
                 state.send_now(member, message)
                 progress.record_sent(message, now)
+        if state.timing.notice_s == 0:  # this spares a timer for each commit
+            self._send_due_notices(now)
 
     def _append_after(self, prev_index: LogIndex, entries: tuple[Entry, ...]) -> AppendEntries:
         prev_term = self._state.log.term_at(prev_index)

@@ -7,6 +7,7 @@ heartbeat thread's calls to `receive_nowait` release them.
 
 from __future__ import annotations
 
+import math
 import threading
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
@@ -54,6 +55,8 @@ class FaultyTransport:
         self._received = FaultyLink(faults.received, f"received {faults.seed}")
         self._access = AccessLink(_profile_of(faults), str(faults.seed), clock())
         self._waits = trio.CancelScope()
+        self._wakes_at = math.inf
+        """The deadline of `_waits`, on `clock`. Comparing with it is much cheaper than setting it."""
         self._lock, self._trio_thread = threading.Lock(), threading.get_ident()
 
     def send(self, data: bytes, address: Address) -> None:
@@ -76,18 +79,22 @@ class FaultyTransport:
 
     async def wait_readable(self) -> None:
         """Wait until a datagram can be received, and meanwhile send delayed datagrams as they become due."""
-        await trio.lowlevel.checkpoint()
+        has_waited = False
         while True:
             with self._lock:
                 now = self._clock()
                 self._send_due(now)
                 self._drain_transport(now)
                 if self._received.deadline <= now:
-                    return
+                    break
                 self._waits = trio.CancelScope()
+                self._wakes_at = math.inf
                 self._wake_when_due(now)
             with self._waits:
                 await self._transport.wait_readable()
+            has_waited = True
+        if not has_waited:
+            await trio.lowlevel.checkpoint()
 
     def close(self) -> None:
         """Send all delayed datagrams, and then close the wrapped transport.
@@ -134,6 +141,8 @@ class FaultyTransport:
 
     def _wake_when_due(self, now: float) -> None:
         """End the current wait when the next datagram is due. Only trio's thread may change a cancel scope."""
-        if threading.get_ident() == self._trio_thread:
-            delay_s = max(0.0, min(self._sent.deadline, self._received.deadline) - now)
-            self._waits.deadline = min(self._waits.deadline, trio.current_time() + delay_s)
+        due_at = min(self._sent.deadline, self._received.deadline)
+        if due_at < self._wakes_at and threading.get_ident() == self._trio_thread:
+            self._wakes_at = due_at
+            delay_s = max(0.0, due_at - now)
+            self._waits.deadline = trio.current_time() + delay_s

@@ -145,8 +145,8 @@ class Receiver:
     def _make_room(self, is_snapshot: bool) -> None:
         """Make room for a new snapshot or large message by dropping the oldest transfers of that kind.
 
-        A sender has at most four large messages and one snapshot in progress at a time. If a new transfer would
-        exceed those limits, the sender must have abandoned its oldest transfer.
+        A sender has at most `CONCURRENT_BATCHES_MAX` large messages and one snapshot in progress. If a new
+        transfer would exceed those limits, the sender must have abandoned its oldest transfer.
         """
         same = sorted(
             each.transfer for each in self._active.values() if isinstance(each, IncomingSnapshot) == is_snapshot

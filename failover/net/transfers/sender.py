@@ -8,7 +8,13 @@ from itertools import islice
 
 from failover.net import frames
 from failover.net.frames import CHUNK_SIZE
-from failover.net.transfers.congestion import RTO_MAX_S, WINDOW_MAX, CongestionController, RoundTripTime
+from failover.net.transfers.congestion import (
+    ACK_DELAY_S,
+    RTO_MAX_S,
+    WINDOW_MAX,
+    CongestionController,
+    RoundTripTime,
+)
 from failover.net.transfers.protocol import (
     BATCH_TIMEOUT_S,
     BATCHES_WAITING_BYTES_MAX,
@@ -31,6 +37,9 @@ TIMEOUTS_UNTIL_ALL_LOST = 3
 
 The timeout doubles each time that it expires.
 """
+LONG_BATCHES_MAX = 4
+SHORT_BATCHES_CHUNKS = 200
+"""Once the unacknowledged batches have this many chunks in all, the lower limit `LONG_BATCHES_MAX` applies."""
 INFINITE = float("inf")
 
 
@@ -47,7 +56,6 @@ class Outgoing:
         "in_flight",
         "is_snapshot",
         "lost",
-        "newest_acked_sent_at",
         "next_new",
         "open_at",
         "opening",
@@ -82,8 +90,6 @@ class Outgoing:
 
         The entries are in the order in which the chunks were sent.
         """
-        self.newest_acked_sent_at = -INFINITE
-        """The send time of the most recently sent chunk that has been acknowledged, for loss detection."""
         self.lost: deque[int] = deque()
         self._beyond = 0
         """A bitmap of the acknowledged chunks after `below`, which is the first unacknowledged chunk.
@@ -280,16 +286,17 @@ class Sender:
         sample_s = now - sample_from if sample_from > -INFINITE else None
         self.controller.on_ack(fresh, sample_s, in_flight, now)
         self._rto_at = now + self.round_trip.timeout_s if self._in_flight else INFINITE
-        outgoing.newest_acked_sent_at = max(outgoing.newest_acked_sent_at, newest_at)
-        self._find_lost(outgoing)
+        for each in self._active.values():
+            # A receiver delays each transfer's ACK separately, so another transfer's ACK can overtake it.
+            self._find_lost(each, newest_at if each is outgoing else newest_at - ACK_DELAY_S)
 
-    def _find_lost(self, outgoing: Outgoing) -> None:
+    def _find_lost(self, outgoing: Outgoing, acked_sent_at: float) -> None:
         """Mark overdue chunks as lost.
 
         A chunk is overdue if the receiver has acknowledged another chunk that was sent more than `reordering_s`
-        after it.
+        after it. That chunk can belong to a later transfer, which is all that follows the end of a short one.
         """
-        lost_before, missing = outgoing.newest_acked_sent_at - self.round_trip.reordering_s, []
+        lost_before, missing = acked_sent_at - self.round_trip.reordering_s, []
         for number, (sent_at, _) in outgoing.in_flight.items():
             if sent_at >= lost_before:
                 break
@@ -311,9 +318,7 @@ class Sender:
         Large messages go first, in the order in which they were queued, and the snapshot goes last.
         """
         self._pace_at = INFINITE
-        while (
-            self._waiting and sum(not each.is_snapshot for each in self._active.values()) < CONCURRENT_BATCHES_MAX
-        ):
+        while self._waiting and self._may_start_batch():
             body = self._waiting.popleft()
             self._waiting_bytes -= len(body)
             self._start(MemorySource(body), b"", False, now)
@@ -325,6 +330,12 @@ class Sender:
         self.controller.on_sent(before - credit)
         if credit <= 0 and self._active:
             self._pace_at = self.controller.next_at(now)
+
+    def _may_start_batch(self) -> bool:
+        counts = [each.count for each in self._active.values() if not each.is_snapshot]
+        if sum(counts) < SHORT_BATCHES_CHUNKS:
+            return len(counts) < CONCURRENT_BATCHES_MAX
+        return len(counts) < LONG_BATCHES_MAX
 
     def _send_more_of(self, outgoing: Outgoing, credit: int, now: float) -> int:
         if not outgoing.accepted and outgoing.open_at <= now:

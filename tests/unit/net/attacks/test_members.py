@@ -9,6 +9,7 @@ import pytest
 from failover.encoding.codec import load_untrusted
 from failover.errors import MalformedBytes
 from failover.net import frames
+from failover.net.transfers.protocol import CONCURRENT_BATCHES_MAX
 from tests.unit.net.support.memory_network import CODEC, Network, append, notice, pair
 
 MIB = 1 << 20
@@ -54,7 +55,7 @@ def test_a_member_cannot_create_unbounded_state_with_transfers_acks_or_pings():
         after, _ = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert bad.bob.link().transfers_in <= 8
+    assert bad.bob.link().transfers_in <= CONCURRENT_BATCHES_MAX + 1  # and one snapshot
     assert after - before < 2 * MIB
     bad.network.run(20)
     assert bad.bob.link().transfers_in == 0

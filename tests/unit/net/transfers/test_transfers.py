@@ -345,3 +345,15 @@ def test_queued_batches_are_dropped_when_those_in_flight_time_out():
     assert not sender._waiting and not sender.active
     alice.peers.send(bob.member, append(20, 2000, start=9001), network.now)
     assert sender.active == 1
+
+
+def test_a_stream_of_short_batches_is_repaired_while_it_flows():
+    """Later batches keep the retransmission timer from expiring, so their ACKs must reveal a lost last chunk."""
+    network = Network(1, loss=0.01, delay_s=0.04)
+    alice, bob = pair(network)
+    sent = [append(1, 1500, start=number) for number in range(1, 301)]
+    for each in sent:
+        alice.peers.send(bob.member, each, network.now)
+        network.run(1 / 60)
+    received = bob.received()
+    assert [each.last_index for each in sent[:-20] if each not in received] == []
