@@ -13,7 +13,7 @@ from failover.ids import LogIndex, MemberId
 from failover.net.lan.mdns import ZeroconfMdns
 from failover.net.peers import Peers
 from failover.net.sockets import CountsLosses, UdpTransport
-from failover.node.bootstrap.history_notes import stored_last_move
+from failover.node.bootstrap.history_notes import stored_last_move, stored_terms
 from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.bootstrap.startup import StartupState
 from failover.node.bootstrap.storage_copies import IncarnationRecorder
@@ -99,6 +99,8 @@ class Components:
             votes_from_index=int(storage.get_note(NOTE_VOTES_FROM) or 0),
             survivor_incarnation=startup.incarnation if settings.survivor_continues else 0,
         )
+        if stored.snapshot is not None:
+            core.restore_compacted_terms(stored_terms(storage, stored.snapshot))
         startup.peers.unreliable.limit(settings.unreliable_peer_bytes_per_s, settings.unreliable_bytes_per_s)
         self.engine = engine = Engine(core, startup.peers, transport.transport, clock)
         self.loop = loop = MainLoop(me, engine, transport.transport, clock)

@@ -21,7 +21,7 @@ therefore stops hosting before it does anything else.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import assert_never
 
 from failover.ids import LogIndex, MemberId, Term
@@ -580,6 +580,10 @@ class Core:
             and progress.begin_snapshot(disk.durable_index, now)
         )
         return state.out.take(write, apply, take_snapshot, become_host, state.deadline)
+
+    def restore_compacted_terms(self, ends: Sequence[tuple[LogIndex, Term]]) -> None:
+        """Set `Log.compacted_terms` after a restart. Each must name an entry that the snapshot covers."""
+        self._state.log.compacted_terms = ends
 
     def idle_deadline(self, now: float) -> float | None:
         """Return when `tick` is next due, or None if the caller must call `take_effects` instead.

@@ -28,6 +28,8 @@ from failover.raft.messages import Entry
 ENTRY_OVERHEAD = 64
 """A fixed number of bytes added to each entry's size, so that empty entries count toward size limits."""
 
+COMPACTED_TERMS_MAX = 64
+
 _COMPACTED = Entry(LogIndex(0), Term(0))
 """A placeholder that replaces a compacted entry in the list. The placeholders are later deleted in bulk."""
 
@@ -70,6 +72,11 @@ class Log:
 
     def __init__(self, snapshot: SnapshotMeta | None, entries: Iterable[Entry]) -> None:
         stored = list(entries)
+        self.compacted_terms: Sequence[tuple[LogIndex, Term]] = ()
+        """The last known index of some terms of the committed history, newest first. Raft itself never uses them.
+
+        They let two generations find where they forked, even after the entries have been compacted.
+        """
         self.snapshot = snapshot
         """The metadata of the stored snapshot, such as its last log index. None if there is no snapshot."""
         self._memberships = [MembershipAt(snapshot.membership_index, snapshot.membership)] if snapshot else []
@@ -201,6 +208,7 @@ class Log:
         """Drop the entries up to `index`, which the snapshot covers."""
         term, count = self.term_at(index), index - self._origin
         assert self.base_index <= index <= self.snapshot_index and term is not None
+        self.compacted_terms = [each for each in self.last_terms(COMPACTED_TERMS_MAX) if each[1] < term]
         # Deleting from the front of a list is slow, because all remaining items move. Overwrite the compacted
         # entries with placeholders instead. Delete the placeholders once they fill half of the list.
         self._entries[self.base_index - self._origin : count] = [_COMPACTED] * (index - self.base_index)
@@ -236,10 +244,11 @@ class Log:
         return LogIndex(self._origin + count), self._entries[count - 1].term if count > low else self.base_term
 
     def last_terms(self, count: int) -> list[tuple[LogIndex, Term]]:
-        """Return (last index, term) for each of the latest `count` terms in the log, newest first."""
+        """Return (last index, term) for each of the latest `count` known terms, newest first."""
         index, term = self.last_index, self.last_term
         found = [(index, term)]
-        while len(found) < count and index > self.base_index and term > 0:
+        while len(found) < count and term > self.base_term:
             index, term = self.find_conflict(index, Term(term - 1))
             found.append((index, term))
-        return found
+        found += [each for each in self.compacted_terms if each[1] < term]
+        return found[:count]

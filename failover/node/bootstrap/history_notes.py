@@ -21,6 +21,8 @@ NOTE_GIVEN_UP = "given up"
 """The logs of other members whose loss was accepted when this member continued alone."""
 NOTE_LAST_MOVE = "last move"
 """The index of the last play in the snapshot that this member took last."""
+NOTE_TERMS = "terms"
+"""Where the latest terms end in that snapshot. The first item is the snapshot's own last entry."""
 LOG_ENDS_MAX = 32
 
 
@@ -36,7 +38,12 @@ class _LastMove:
     index: LogIndex
 
 
-_CODEC = Codec({1: _LogEnds, 2: _LastMove})
+@immutable
+class _Terms:
+    ends: tuple[TermEnd, ...]
+
+
+_CODEC = Codec({1: _LogEnds, 2: _LastMove, 3: _Terms})
 
 
 def encode_log_ends(ends: Iterable[LogEnd]) -> bytes:
@@ -69,3 +76,20 @@ def stored_last_move(storage: Storage, snapshot: SnapshotMeta) -> LogIndex:
         if (found.snapshot_index, found.snapshot_term) == (snapshot.last_index, snapshot.last_term):
             return found.index
     return snapshot.last_index
+
+
+def store_terms(storage: Storage, snapshot: SnapshotMeta, last_terms: Iterable[tuple[LogIndex, Term]]) -> None:
+    """Record the part of `Log.last_terms` that a snapshot covers."""
+    earlier = [TermEnd(term, index) for index, term in last_terms if term < snapshot.last_term]
+    storage.set_note(
+        NOTE_TERMS, _CODEC.encode(_Terms((TermEnd(snapshot.last_term, snapshot.last_index), *earlier)))
+    )
+
+
+def stored_terms(storage: Storage, snapshot: SnapshotMeta) -> list[tuple[LogIndex, Term]]:
+    """Return what `store_terms` has recorded for this snapshot, if anything."""
+    if note := storage.get_note(NOTE_TERMS):
+        ends = [(each.last_index, each.term) for each in cast(_Terms, _CODEC.decode_untrusted(note)).ends]
+        if ends[:1] == [(snapshot.last_index, snapshot.last_term)]:
+            return ends
+    return []

@@ -35,6 +35,7 @@ from failover.node.bootstrap.history_notes import (
     NOTE_DEPARTURES,
     NOTE_GIVEN_UP,
     NOTE_LAST_MOVE,
+    NOTE_TERMS,
     encode_log_ends,
     stored_log_ends,
     term_ends,
@@ -220,6 +221,7 @@ async def rejoin(
         NOTE_DEPARTURES: encode_log_ends(_departures(storage, plan.left)),
         NOTE_GIVEN_UP: None,
         NOTE_LAST_MOVE: None,
+        NOTE_TERMS: None,
         NOTE_ONLY_COPY: os.fsencode(Path(report.archive).name),
     }
     if report.kept_in:

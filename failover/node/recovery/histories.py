@@ -215,7 +215,8 @@ def shared_index(terms: Sequence[TermEnd], shared: Ancestor) -> LogIndex:
     Two logs that have entries of the same term received them from the same leader. Both therefore match that
     leader's log for as long as the term lasts in them (Raft paper, section 5.3).
     """
-    theirs = {each.term: each.last_index for each in shared.terms}
+    # Older libraries can list their oldest term a second time, with a lower index.
+    theirs = {each.term: each.last_index for each in reversed(shared.terms)}
     ends = (min(each.last_index, theirs[each.term]) for each in terms if each.term in theirs)
     return min(max(ends, default=LogIndex(0)), shared.index)
 
