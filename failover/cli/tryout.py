@@ -61,6 +61,9 @@ def try_(
     input, press the player's number, or `a` for all, and type the line. `q` or Ctrl+C quits. If the standard input
     is not a terminal, each line is one command, such as `k` or `2 ready`.
 
+    A breakpoint in the rules stops the room's clock, and the host keeps its role. To use `breakpoint()`, send the
+    debugger's commands to that player, as in `1 p state` and `1 continue`.
+
     The room is saved in a temporary folder, which is deleted on exit. Unless PROGRAM passes `relay`, `bind` or
     `addresses`, the room uses only loopback, and its code admits no other players. A fixed `port` is ignored.
     To test a late joiner, start the programs yourself.

@@ -53,6 +53,7 @@ from failover.rooms.events import (
     Resumed,
     RoomClosed,
     RoomEvent,
+    RulesFailed,
     Split,
     SplitEnded,
     StateChanged,
@@ -67,6 +68,7 @@ from failover.rooms.game import (
     action,
     lobby_move,
     move,
+    tick,
     timer,
 )
 from failover.rooms.local import LocalRoom
@@ -99,6 +101,7 @@ __all__ = [
     "RoomClosed",
     "RoomEvent",
     "RoomHost",
+    "RulesFailed",
     "SavedRoom",
     "Split",
     "SplitEnded",
@@ -113,6 +116,7 @@ __all__ = [
     "open_room",
     "resume_room",
     "saved_rooms",
+    "tick",
     "timer",
     "transient",
 ]

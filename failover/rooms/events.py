@@ -84,6 +84,20 @@ class MoveRejected:
 
 
 @dataclass(frozen=True)
+class RulesFailed:
+    """A timer has raised an exception, or a tick has kept raising them for a second, so the game may be stuck.
+
+    Only the host logs the traceback, because it could reveal hidden information.
+    """
+
+    method: str
+    """The name of the method with its class, such as "Cards.out_of_time"."""
+
+    def __str__(self) -> str:
+        return f"The game has a bug: {self.method} failed. The details are in the host's log."
+
+
+@dataclass(frozen=True)
 class HostMigrated:
     """Another computer has taken over as the host. The game continues, and no action is needed."""
 
@@ -212,6 +226,7 @@ RoomEvent = (
     | EventsMissed
     | PlayerChanged
     | MoveRejected
+    | RulesFailed
     | HostMigrated
     | ReachChanged
     | Paused

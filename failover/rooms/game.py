@@ -34,6 +34,9 @@ ROLE = "_failover_role"
 """The attribute in which the decorators record whether a method is a move or a timer."""
 DURING_MATCH = "_failover_during_match"
 """The attribute that only a lobby move has. It records whether the move is allowed during a match."""
+TICK_RATE = "_failover_tick_rate"
+"""The attribute in which `tick` records its rate."""
+TICK_RATE_MAX = 240
 NO_SEAT = -1
 """The seat number of a spectator. Of the game's rules, only a lobby move can see it."""
 GUEST_PREFIX = b"guest r"
@@ -150,11 +153,11 @@ class RoomRandom(DeterministicRandom, Random):  # type: ignore[misc]  # the two 
 
 
 class GameContext(Protocol[Lobby]):
-    """The `ctx` argument of `setup`, moves, timers and hooks. Write `GameContext[YourLobby]` to type `lobby`."""
+    """The `ctx` argument of `setup`, moves, ticks, timers and hooks. `GameContext[YourLobby]` types `lobby`."""
 
     @property
     def player(self) -> Player:
-        """The player who made the move, or whom the hook is about. `setup` and timers have no player."""
+        """The player who made the move, or whom the hook is about. `setup`, ticks and timers have no player."""
         ...
 
     @property
@@ -182,7 +185,36 @@ class GameContext(Protocol[Lobby]):
 
     @property
     def time(self) -> float:
-        """The room's clock, in seconds. It stops while the room is paused or saved."""
+        """The room's clock, in seconds. Store this instead of `time.time()`.
+
+        It stops while the room is paused or saved, after `stop_clock`, and during any call of your rules that
+        takes more than a quarter of a second.
+        """
+        ...
+
+    @property
+    def live(self) -> Mapping[int, Any]:
+        """The latest value that each connected player has passed to `Room.publish`, by seat.
+
+        A seat is missing until its player publishes a value, and after that player disconnects. Bots and guests
+        have no live values.
+        """
+        ...
+
+    @property
+    def is_clock_stopped(self) -> bool:
+        """Whether the clock is stopped; see `stop_clock`."""
+        ...
+
+    def stop_clock(self) -> None:
+        """Stop `time`, the ticks and the timers, until `start_clock` or the end of the match.
+
+        Moves and hooks still run, so check `is_clock_stopped` in those that must wait.
+        """
+        ...
+
+    def start_clock(self) -> None:
+        """Let the clock continue from where it was stopped. This does nothing if it is running."""
         ...
 
     def start_timer(
@@ -254,6 +286,11 @@ class RoomHost(Protocol[State_co]):
     @property
     def players(self) -> tuple[Player, ...]:
         """All players of this match, indexed by seat."""
+        ...
+
+    @property
+    def is_clock_stopped(self) -> bool:
+        """Whether the rules have stopped the clock. That does not affect `sleep`, so a bot should check it."""
         ...
 
     async def sleep(self, seconds: float) -> None:
@@ -328,10 +365,32 @@ def timer(method: _Method) -> _Method:
     """Mark a method as a timer that `ctx.start_timer` can schedule: `def out_of_time(self, state, ctx)`.
 
     A timer fires exactly once, even if the host changes or the room is saved and resumed. If the method raises an
-    exception, its changes are undone and the traceback is logged.
+    exception, its changes are undone, the traceback is logged, and the players get a `RulesFailed` event.
     """
     setattr(method, ROLE, "timer")
     return method
+
+
+def tick(rate: float) -> Callable[[_Method], _Method]:
+    """Mark a method as the game loop, with `@tick(60)` above `def update(self, state, ctx, dt)`.
+
+    During a match, the host calls it `rate` times a second, and runs the moves in between. The players' input is
+    in `ctx.live`. `dt` is always `1 / rate` seconds. A host that falls behind catches up by four ticks, drops the
+    rest, and logs one warning. Players see only committed ticks, so a host migration undoes none on screen.
+
+    An exception undoes that one tick, and is logged once. If every tick fails for a second, the players get a
+    `RulesFailed` event. A game can have several such methods, each with a rate of up to 240.
+    """
+    if callable(rate):
+        raise UsageError("@tick needs the number of ticks per second, as in @tick(60)")
+    if not isinstance(rate, int | float) or not 0 < rate <= TICK_RATE_MAX:
+        raise UsageError(f"a tick rate must be above 0 and at most {TICK_RATE_MAX} per second, got {rate!r}")
+
+    def mark(method: _Method) -> _Method:
+        setattr(method, TICK_RATE, float(rate))
+        return method
+
+    return mark
 
 
 class Game(Generic[State]):
@@ -343,7 +402,7 @@ class Game(Generic[State]):
     separately, so an object that is in two fields becomes two objects, and causes a warning. To keep other
     classes, subclasses and shared objects, set `state_types`.
 
-    Only the host runs `setup`, the moves, the timers and the `on_...` hooks, and the other computers receive the
+    Only the host runs `setup`, moves, ticks, timers and the `on_...` hooks, and the other computers receive the
     changes. These methods can therefore use any Python, including `random` and `time`. If the host fails before a
     change is committed, the next host runs the method again, so it should affect nothing but the state and `ctx`.
     """
@@ -360,6 +419,8 @@ class Game(Generic[State]):
     """How many people may watch without a seat. Seats and spectators together are limited to 28."""
     join_in_progress: ClassVar[bool] = False
     """Whether a player can take a free seat during a match; see `on_join`."""
+    stop_clock_on_resume: ClassVar[bool] = False
+    """Whether a saved match resumes with its clock stopped. A move must then call `ctx.start_clock`."""
     state_types: ClassVar[Sequence[object] | None] = None
     """The modules, packages and classes of which the state consists, such as `[model, pygame.sprite]`.
 
@@ -465,6 +526,8 @@ class Game(Generic[State]):
         """
         while has_actions(type(self)):
             await host.sleep(BOT_DELAY_S)
+            if host.is_clock_stopped:
+                continue
             for bot in [each for each in host.players if each.is_bot and not each.has_left]:
                 try:
                     await host.send_random(bot.seat)

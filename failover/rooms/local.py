@@ -9,6 +9,7 @@ from failover import Epoch, Generation, Term, UsageError
 from failover.rooms.events import RoomEvent
 from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, RoomRandom, State
 from failover.rooms.host.referee import Referee
+from failover.rooms.host.ticker import Ticker
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import parse_answer_untrusted
@@ -45,7 +46,10 @@ class LocalRoom(Generic[State]):
         """The object that `state` last returned, whose changes are stored before the next call."""
         self._edited_lobby: Any = None
         self._bugs: list[BaseException] = []
-        self._referee = Referee(self._schema, lambda _, bug: self._bugs.append(bug), checks_places=False)
+        self._live: dict[bytes, bytes] = {}
+        self._referee = Referee(
+            self._schema, lambda _, bug: self._bugs.append(bug), live=self._live.copy, checks_places=False
+        )
         self._room = RoomState(version=game.version)
         self._epoch = Epoch(Generation(bytes(16)), Term(seed))
         self._index = 0
@@ -53,7 +57,7 @@ class LocalRoom(Generic[State]):
         self._members: dict[bytes, Presence] = {}
         self._events = EventLog()
         self._readers: dict[bytes, Reader] = {}
-        self._live: dict[bytes, bytes] = {}
+        self._ticker = Ticker(self._schema)
         if self._schema.lobby is not None:
             self._room = self._schema.store_lobby(self._room, self._schema.load_lobby(self._room))
         for name in players:
@@ -80,7 +84,7 @@ class LocalRoom(Generic[State]):
     @property
     def live(self) -> dict[int, Any]:
         """The latest value that each connected player has published, by seat."""
-        return self._frame().decode_live(self._live)
+        return self._schema.decode_live(self.players, self._live)
 
     @property
     def match(self) -> int:
@@ -91,6 +95,11 @@ class LocalRoom(Generic[State]):
     def phase(self) -> str:
         """The phase: "lobby", "playing" or "over"."""
         return self._room.phase
+
+    @property
+    def is_clock_stopped(self) -> bool:
+        """Whether the rules have stopped the clock, so that `advance` has no effect."""
+        return self._room.clock.is_stopped
 
     @property
     def result(self) -> Any:
@@ -133,10 +142,12 @@ class LocalRoom(Generic[State]):
     ) -> float | None:
         """Return the seconds until a timer fires, or None if it is not running."""
         timer = self._schema.find("timer", method)
-        return self._room.time_left(timer.name, timer.encode_arguments(args, kwargs), self._time)
+        return self._room.time_left(
+            timer.name, timer.encode_arguments(args, kwargs), self._room.clock.read(self._time)
+        )
 
     def publish(self, seat: int | str, value: object) -> None:
-        """Set the live value of the player in `seat`."""
+        """Set the live value of the player in `seat`, which the rules see in `ctx.live`."""
         self._live[self._find(seat).id] = self._schema.live.encode(value)
 
     def send(
@@ -157,13 +168,11 @@ class LocalRoom(Generic[State]):
         return result
 
     def advance(self, seconds: float) -> None:
-        """Advance the clock, and fire the timers that become due."""
+        """Advance the clock, and run the ticks and timers that become due."""
         end = self._time + seconds
-        while (timers := self._room.timers) and self._time < timers[0].deadline < end:
-            self._time = timers[0].deadline
-            self._apply(commands.Tick())
-        self._time = end
-        self._apply(commands.Tick())
+        while (deadline := self._ticker.next_call(self._room, after=self._time)) < end:
+            self._advance_to(deadline)
+        self._advance_to(end)
 
     def ready(self, seat: int | str, is_ready: bool = True) -> None:
         """Mark the player in `seat` as ready. The next match starts once everyone is."""
@@ -216,6 +225,12 @@ class LocalRoom(Generic[State]):
         del self._members[self._find(seat).id]
         self._apply_members()
 
+    def _advance_to(self, time: float) -> None:
+        self._time = time
+        self._apply(commands.Tick(), ticker=self._ticker)
+        while self._ticker.is_due(self._room, self._room.clock.read(time)):
+            self._apply(commands.Tick(), ticker=self._ticker)
+
     def _find(self, seat: int | str) -> Player:
         if not isinstance(seat, str):
             return self.players[seat]
@@ -240,7 +255,7 @@ class LocalRoom(Generic[State]):
         if self._edited_lobby is not None:
             self._room = self._schema.store_lobby(self._room, self._edited_lobby)
 
-    def _apply(self, command: Command, sender: bytes | None = None) -> object:
+    def _apply(self, command: Command, sender: bytes | None = None, *, ticker: Ticker | None = None) -> object:
         self._store_edits()
         self._edited = self._edited_lobby = None
         self._index += 1
@@ -249,7 +264,8 @@ class LocalRoom(Generic[State]):
         before = self._room
         # The command and its answer are encoded, so that the values are checked and copied as on a network.
         received = parse_command_untrusted(encode_command(command))
-        self._room, answer = self._referee.run(before, received, sender, self._time, random)
+        self._room, answer = self._referee.run(before, received, sender, self._time, random, ticker=ticker)
+        self._ticker.follow(self._room)
         self._events.on_change(before, self._room, self._index)
         if self._bugs:
             raise self._bugs[0]

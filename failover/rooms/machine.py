@@ -71,7 +71,7 @@ class RoomMachine:
         self._changed = Signal()
         self._rescheduled = Signal()
         self._schedule: object = None
-        """The phase and the timers when `_rescheduled` was last notified."""
+        """The phase and the match when `_rescheduled` was last notified."""
 
     # --- admission ---
 
@@ -172,7 +172,7 @@ class RoomMachine:
     def view(self) -> RoomView:
         """Return the current state. The library calls this after each batch of commands."""
         self._changed.notify()
-        schedule = self.room.phase, self.room.match, self.room.timers
+        schedule = self.room.phase, self.room.match
         if schedule != self._schedule:
             self._schedule = schedule
             self._rescheduled.notify()

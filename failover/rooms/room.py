@@ -69,7 +69,7 @@ class Room(Generic[View, Lobby, Live]):
             timeout: If there are no events, wait up to this many seconds for one.
         """
         change = self._link.notifier.next_change() if timeout > 0 else None
-        events = self._take_events()
+        events = self._take_events(is_paced=change is None)
         if change is None or events:
             return events
         with suppress(TimeoutError):
@@ -78,7 +78,7 @@ class Room(Generic[View, Lobby, Live]):
 
     def events(self) -> AsyncIterator[RoomEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
-        return _Events(self, self._link, self._unread)
+        return _Events(self._take_events, self._link, self._unread)
 
     @property
     def view(self) -> View | None:
@@ -102,7 +102,7 @@ class Room(Generic[View, Lobby, Live]):
         This player is included, and one who has published nothing is missing. The values change without `poll`,
         and cause no event.
         """
-        return self._frame.decode_live(self._link.live.latest(self._link.id))
+        return self._schema.decode_live(self.players, self._link.live.latest(self._link.id))
 
     @property
     def match(self) -> int:
@@ -168,6 +168,11 @@ class Room(Generic[View, Lobby, Live]):
         return member is not None and member.is_host
 
     @property
+    def host_name(self) -> str:
+        """The name of the player whose computer is the host, or "" while the room is connecting or paused."""
+        return "" if self.is_paused or self.is_closed else self._link.connectivity.host_name
+
+    @property
     def failures_survived(self) -> int:
         """How many computers can lose power, freeze or lose their connection at once without pausing the game.
 
@@ -193,6 +198,11 @@ class Room(Generic[View, Lobby, Live]):
     def is_paused(self) -> bool:
         """Whether the room is waiting for missing players; see `Paused`."""
         return self._link.connectivity.paused is not None
+
+    @property
+    def is_clock_stopped(self) -> bool:
+        """Whether the rules have stopped the ticks and timers; see `GameContext.stop_clock`."""
+        return self._frame.room.clock.is_stopped
 
     @property
     def is_split(self) -> bool:
@@ -294,10 +304,10 @@ class Room(Generic[View, Lobby, Live]):
         return self._send(move.name, command, move.result.load)
 
     def publish(self, value: Live) -> None:
-        """Replace this player's value in everyone's `live`, such as a position. Call it as often as every frame.
+        """Replace this player's value in everyone's `live`, such as the held keys. Call it in every frame.
 
-        The value goes straight to the other computers, even during a host migration. It is not saved, the rules
-        never see it, and the others may skip values, but they end up with the latest one.
+        The value goes straight to the other computers, even during a host migration. It is not saved, and the
+        others may skip values, but they end up with the latest one. The rules see it in `ctx.live`.
 
         Raises:
             UsageError: The value does not match `Game.live_type`, or takes more than 500 bytes.
@@ -429,17 +439,19 @@ class Room(Generic[View, Lobby, Live]):
         self._link.notifier.reject(name, reply, InvalidMove(reason))
         return reply
 
-    def _refresh(self) -> None:
+    def _refresh(self, *, is_paced: bool = False) -> None:
         """Advance to the latest state, and queue the events that lead to it."""
         with self._lock:
-            latest = self._link.publisher.latest
+            publisher = self._link.publisher
+            latest = publisher.paced() if is_paced else publisher.latest
             if latest is not None:
                 self._reader.advance(latest.room, self._link.id, latest.run)
 
-    def _take_events(self) -> list[RoomEvent]:
+    def _take_events(self, *, is_paced: bool = False) -> list[RoomEvent]:
+        """Only a caller that polls in every frame may be paced, because a held state wakes nothing."""
         with self._lock:
             notices = self._link.notifier.take_events()
-        self._refresh()  # afterwards, so that the state is at least as new as the notices
+        self._refresh(is_paced=is_paced and not notices)  # the state must be at least as new as the notices
         with self._lock:
             events, state_changed = self._reader.take()
         if notices and isinstance(notices[-1], RoomClosed):  # no event may follow this one
@@ -450,8 +462,8 @@ class Room(Generic[View, Lobby, Live]):
 class _Events:
     """The iterator that `Room.events` returns. Unlike an async generator, it can be abandoned safely."""
 
-    def __init__(self, room: Room[Any], link: Link, unread: deque[RoomEvent]) -> None:
-        self._room = room
+    def __init__(self, take: Callable[[], list[RoomEvent]], link: Link, unread: deque[RoomEvent]) -> None:
+        self._take = take
         self._link = link
         self._unread = unread
 
@@ -462,7 +474,7 @@ class _Events:
         while not self._unread:
             change = self._link.notifier.next_change()
             is_closed = self._link.notifier.is_closed
-            self._unread.extend(self._room.poll())
+            self._unread.extend(self._take())
             if self._unread:
                 break
             if is_closed:

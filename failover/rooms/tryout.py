@@ -32,6 +32,7 @@ from failover.rooms.session.session import Session, open_session
 
 VARIABLE = "FAILOVER_TRY"
 POLL_S = 0.05
+BREAKPOINT_MAX_S = 86_400.0
 
 
 @dataclass(frozen=True)
@@ -89,7 +90,7 @@ async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
                 target=ticket,
                 name=name,
                 listed=options.listed and ticket is None,
-                network=_kept_local(options.network),
+                network=_debuggable(_kept_local(options.network)),
             )
             session = await stack.enter_async_context(open_session(options))
             nursery = await stack.enter_async_context(open_unwrapping_nursery())
@@ -149,6 +150,13 @@ async def _publish(me: Tryout, link: Link, is_creator: bool) -> NoReturn:
                 me.marker("tmp").replace(me.folder / "ticket")
                 published = ticket
         await trio.sleep(POLL_S)
+
+
+def _debuggable(options: dict[str, Any]) -> dict[str, Any]:
+    """Keep the host role with a player who is stopped at a breakpoint, and who looks unfit afterward."""
+    settings = options.get("settings") or failover.Settings()
+    timing = replace(settings.timing, fitter_margin=0)
+    return options | {"settings": replace(settings, serve_hang_s=BREAKPOINT_MAX_S, timing=timing)}
 
 
 def _kept_local(options: dict[str, Any]) -> dict[str, Any]:

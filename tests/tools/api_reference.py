@@ -65,11 +65,11 @@ PAGES = {
         "failover.rooms",
         "Everything that a game with a lobby, seats and timers needs. Start with the"
         " [tutorial](../../rooms/tutorial.md).",
-        "Game move lobby_move timer action Action adapter transient"
+        "Game move lobby_move tick timer action Action adapter transient"
         " InvalidMove GameContext Player RoomHost create_room join_room"
         " resume_room open_room list_rooms saved_rooms SavedRoom Room Reply StateChanged PhaseChanged GameEvent"
-        " EventsMissed PlayerChanged MoveRejected HostMigrated ReachChanged Paused Resumed Split SplitEnded"
-        " MovesDiscarded OutOfSync RoomClosed RoomEvent LocalRoom",
+        " EventsMissed PlayerChanged MoveRejected RulesFailed HostMigrated ReachChanged Paused Resumed Split"
+        " SplitEnded MovesDiscarded OutOfSync RoomClosed RoomEvent LocalRoom",
         package="failover.rooms",
     ),
     "members": Page(

@@ -72,6 +72,14 @@ class Host(Generic[View]):
         """The cluster's shared clock, in seconds. It never decreases, and it pauses while there is no host."""
         return self._session.time_us(self._session.context.loop.clock()) / 1_000_000
 
+    def discard_time(self) -> None:
+        """Continue `time` from its latest reading, as if no time had passed since then.
+
+        Call this right after code that has blocked the host, so that the delay does not use up a player's turn.
+        Proposing a command also counts as a reading, so the clock still never decreases.
+        """
+        self._session.discard_time(self._session.context.loop.clock())
+
     @property
     def version(self) -> int:
         """The version of the rules that the cluster uses. Commands that are proposed now get at least this one."""

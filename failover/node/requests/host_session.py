@@ -128,6 +128,8 @@ class HostSession:
         self.context, self.epoch, self.clock, self.unreliable = context, epoch, clock, unreliable
         self._loop, self._engine, self._replica = context.loop, context.loop.engine, context.replica
         self._began_at, self._began_us = self._loop.clock(), self._replica.time_us
+        self._latest_us = self._began_us
+        """The highest result of `time_us` so far."""
         self.ended = trio.Event()
         self._is_over = False
         self.queue: deque[Request] = deque()
@@ -210,7 +212,12 @@ class HostSession:
         Each new host resumes the clock from the time recorded in the previous host's last log entry.
         """
         time_us = 0 if self._is_over else self._began_us + int((now - self._began_at) * 1_000_000)
+        self._latest_us = max(time_us, self._latest_us)
         return max(time_us, self._replica.time_us)
+
+    def discard_time(self, now: float) -> None:
+        """See `Host.discard_time`."""
+        self._began_at = now - (self._latest_us + 1 - self._began_us) / 1_000_000  # 1 µs covers the rounding
 
     # --- commands ---
 

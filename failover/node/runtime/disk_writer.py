@@ -16,7 +16,7 @@ from typing import Protocol
 import trio
 
 from failover.errors import FailoverError, StorageFailed
-from failover.node.runtime.process_timing import switch_threads_quickly
+from failover.node.runtime.process_timing import hide_from_debuggers, switch_threads_quickly
 from failover.raft.effects import Write
 from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
@@ -105,6 +105,7 @@ class ThreadWriter:
         self._closing = threading.Event()
         switch_threads_quickly()
         self._thread = threading.Thread(target=self._work, name="failover storage", daemon=True)
+        hide_from_debuggers(self._thread)
         self._thread.start()
 
     def write(self, write: Write) -> None:

@@ -19,7 +19,7 @@ import trio
 
 from failover.logs import player_logger
 from failover.node.runtime.main_loop import MainLoop
-from failover.node.runtime.process_timing import switch_threads_quickly
+from failover.node.runtime.process_timing import hide_from_debuggers, switch_threads_quickly
 
 log = player_logger()
 
@@ -66,6 +66,7 @@ class HeartbeatThread:
         self._is_stopped = threading.Event()
         switch_threads_quickly()
         self._thread = threading.Thread(target=self._run, name="failover heartbeats", daemon=True)
+        hide_from_debuggers(self._thread)
         self._thread.start()
 
     def stop(self) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ctypes
 import sys
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
@@ -36,6 +37,11 @@ def switch_threads_quickly() -> None:
     """Shorten the GIL switch interval for the rest of the process's life."""
     if sys.getswitchinterval() > switch_interval_s():
         sys.setswitchinterval(switch_interval_s())
+
+
+def hide_from_debuggers(thread: threading.Thread) -> None:
+    """Let a thread keep running while pydevd, the debugger of VS Code and PyCharm, suspends all the others."""
+    vars(thread).update(pydev_do_not_trace=True, is_pydev_daemon_thread=True)
 
 
 @contextmanager

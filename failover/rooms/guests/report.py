@@ -7,12 +7,13 @@ from collections.abc import Callable
 from typing import Any
 
 from failover import MalformedBytes
+from failover.rooms.events import RulesFailed
 from failover.rooms.failures import is_interruption
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
 from failover.rooms.player.frame import Frame
 from failover.rooms.protocol.answers import bug_reason, public_reason
-from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.state import FAILURE, RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.actions import Input, Offer, lobby_offers, match_offers
 from failover.rooms.rules.calls import OnBug
@@ -51,14 +52,17 @@ class Reporter:
         after = last if after is None else max(after, view.room.guests[guest.id].events_before)
         recorded = view.events.between(max(after, saved_types(view.room).stale_events), last)
         values = []
+        failures = []
         has_missed = len(recorded) != last - after
         for event in recorded:
-            if event.to is None or guest.id in event.to:
+            if event.to == FAILURE:
+                failures.append(str(RulesFailed(event.value.decode(errors="replace"))))
+            elif event.to is None or guest.id in event.to:
                 try:
                     values.append(to_json(self._schema.event.decode_untrusted(event.value)))
                 except (Mismatch, MalformedBytes):  # the host's rules have another `event_type`
                     has_missed = True
-        return {"event": last, "events": values, "has_missed_events": has_missed}
+        return {"event": last, "events": values, "failures": failures, "has_missed_events": has_missed}
 
     def _public_part(self, room: RoomState) -> dict[str, Any]:
         game = self._game
@@ -70,6 +74,7 @@ class Reporter:
             "rules": {name: getattr(game, name) for name in rules} | {"has_bots": has_bots},
             "members": addresses(room),
             "phase": room.phase,
+            "is_clock_stopped": room.clock.is_stopped,
             "match": room.match,
             "players": to_json(room.players),
             "lineup": to_json(room.next_players(game)),

@@ -16,6 +16,7 @@ from failover.logs import player_logger
 from failover.rooms.failures import is_interruption, leaves, message_of
 from failover.rooms.game import InvalidMove, Player, RoomRandom
 from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.host.stalls import off_the_clock
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import BotMove, Move
 from failover.rooms.protocol.view import RoomView
@@ -28,7 +29,7 @@ log = player_logger()
 
 RESTART_DELAY_S = 1.0
 BLOCKING_S = 0.5
-"""`run_on_host` is reported if it runs for this long without an `await`."""
+"""`run_on_host` is reported, and taken off the clock, if it runs for this long without an `await`."""
 STACK_RESERVE = 100
 """How many stack frames must be left for the library when `run_on_host` calls it."""
 
@@ -46,17 +47,19 @@ async def run_during_matches(
         match = host.state.room.match
         async with trio.open_nursery() as nursery:
             if phase == "playing":
-                nursery.start_soon(_run_hook, schema, _MatchHost(schema, host, proposer, match, call), on_bug)
+                nursery.start_soon(
+                    _run_hook, schema, host, _MatchHost(schema, host, proposer, match, call), on_bug
+                )
             while (host.state.room.phase, host.state.room.match) == (phase, match):
                 await host.state.rescheduled.wait()
             nursery.cancel_scope.cancel()
 
 
-async def _run_hook(schema: Schema, host: _MatchHost, on_bug: OnBug) -> None:
+async def _run_hook(schema: Schema, host: Host[RoomView], match_host: _MatchHost, on_bug: OnBug) -> None:
     name = schema.qualified("run_on_host")
     while True:
         try:
-            await _reporting_blocks(name, schema.game.run_on_host(host))
+            await _reporting_blocks(host, name, schema.game.run_on_host(match_host))
         except BaseException as error:
             if is_interruption(error):
                 raise
@@ -87,14 +90,17 @@ def _check_stack() -> None:
 
 
 @types.coroutine
-def _reporting_blocks(name: str, coroutine: Coroutine[Any, Any, None]) -> Generator[Any, Any, None]:
+def _reporting_blocks(
+    host: Host[RoomView], name: str, coroutine: Coroutine[Any, Any, None]
+) -> Generator[Any, Any, None]:
     """Await a coroutine, and log a warning the first time that one of its steps blocks the event loop."""
     sent = None
     has_warned = False
     while True:
         began = trio.current_time()
         try:
-            request = coroutine.send(sent)  # trio sends errors as values too, and never calls `throw`
+            with off_the_clock(host, BLOCKING_S):
+                request = coroutine.send(sent)  # trio sends errors as values too, and never calls `throw`
         except StopIteration:
             return
         finally:
@@ -129,6 +135,10 @@ class _MatchHost:
     @property
     def players(self) -> tuple[Player, ...]:
         return self._host.state.room.players
+
+    @property
+    def is_clock_stopped(self) -> bool:
+        return self._host.state.room.clock.is_stopped
 
     async def sleep(self, seconds: float) -> None:
         _check_stack()

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from failover import MalformedBytes
 from failover.logs import player_logger
 from failover.rooms.game import NO_SEAT, InvalidMove, Player
 from failover.rooms.protocol.answers import Outcome
-from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.state import FAILURE, Emitted, RoomState, Timer
 from failover.rooms.rules.calls import GameCaller, reason_of
 from failover.rooms.rules.context import EMITS_MAX
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
@@ -19,7 +20,25 @@ from failover.rooms.values.conversion import Mismatch, Plain
 log = player_logger()
 
 FIRINGS_MAX = 64
-"""How many timers one command fires at most, so that a timer that restarts itself at once cannot loop forever."""
+"""After this many timers, a command fires none that they have started, so that it cannot loop forever."""
+CATCH_UP_S = 0.01
+"""How long one command keeps firing timers that were started by its own timers, and are already overdue."""
+CHAIN_S = 0.1
+"""The same limit for timers of 0 seconds. It is longer, because a game expects those to precede the next move."""
+LAG_MAX_S = 0.5
+"""Timers that have fallen this far behind stop trying to catch up."""
+
+
+@dataclass(frozen=True)
+class Pace:
+    """Tells a command how the host is keeping up. The defaults describe an infinitely fast host."""
+
+    elapsed_s: Callable[[], float] = lambda: 0.0
+    """Returns for how long the command has been running."""
+    batch_s: float = math.inf
+    """A batch of moves ends early after this long."""
+    on_behind: Callable[[str], None] = lambda name: None
+    """Receives the name of a tick or a timer of which some calls were skipped."""
 
 
 class Draft:
@@ -29,12 +48,14 @@ class Draft:
     undoing any number of steps only takes the earlier one.
     """
 
-    def __init__(self, schema: Schema, caller: GameCaller, room: RoomState, time: float) -> None:
+    def __init__(self, schema: Schema, caller: GameCaller, room: RoomState, time: float, pace: Pace) -> None:
         self.schema = schema
         self.game = schema.game
         self.room = room
         self._caller = caller
-        self._time = time
+        self.pace = pace
+        self.time = time
+        """The reading of the game's clock at which the command runs."""
 
     def attempt(self, action: Callable[[], object]) -> Outcome:
         """Call `action`. If it is rejected, undo its changes."""
@@ -59,38 +80,81 @@ class Draft:
 
     def call(self, name: str, player: Player | None = None) -> None:
         """Call `setup` or a hook that may refuse. Any failure is raised as InvalidMove."""
-        self.room, _ = self._caller.call(self.room, self._time, name, player, {})
+        self.room, _ = self._caller.call(self.room, self.time, name, player, {})
 
     def call_move(self, move: Method, player: Player, encoded_arguments: bytes) -> Plain | None:
         """Check a move's arguments, call it, and return its plain return value."""
         arguments = move.decode_arguments_untrusted(encoded_arguments)
-        self.room, value = self._caller.call(self.room, self._time, move.name, player, arguments, move)
+        self.room, value = self._caller.call(self.room, self.time, move.name, player, arguments, move)
         return value
 
     def notify_game(self, hook: str, seat: int) -> None:
         """Call a hook about a seat in the running match. Its failure undoes only its own changes."""
         if self.room.phase == "playing" and seat != NO_SEAT:
-            self._call_or_report(self._time, hook, self.room.players[seat], {})
+            self._call_or_report(self.time, hook, self.room.players[seat], {})
+
+    def call_tick(self, name: str, dt: float) -> bool:
+        """Call a `@tick` method, and return whether it succeeded."""
+        before = self.room
+        has_succeeded = self._call_or_report(self.time, name, None, {}, dt)
+        if self.room == before:
+            self.room = before
+        return has_succeeded
+
+    @property
+    def has_read_time(self) -> bool:
+        """See `GameCaller.has_read_time`."""
+        return self._caller.has_read_time
+
+    def announce_failure(self, name: str) -> None:
+        """Send `RulesFailed` to everyone."""
+        room = self.room
+        event = Emitted(room.event_count + 1, room.stage, FAILURE, self.schema.qualified(name).encode())
+        self.room = replace(room, events=(*room.events, event), event_count=event.number)
 
     def fire_timers(self) -> None:
         """Fire the timers that are due. Each sees its own deadline as the time, so a late one does not drift."""
-        for _ in range(FIRINGS_MAX):
-            if not self.room.timers or self.has_many_events():
-                return
+        waiting = self.room.timers
+        fired: list[Timer] = []
+        while self.room.timers and not self.room.clock.is_stopped:
             timer = self.room.timers[0]
-            if timer.deadline > self._time:
+            if timer.deadline > self.time or self.has_many_events():
                 return
-            self.room = replace(self.room, timers=self.room.timers[1:])
-            arguments = self.schema.timer_arguments(timer)
-            if arguments is None:
-                log.warning(
-                    "canceled the timer %s, because its method is gone or has other parameters", timer.name
-                )
-            else:
-                self._call_or_report(timer.deadline, timer.name, None, arguments)
+            if not any(timer is each for each in waiting):
+                if len(fired) >= FIRINGS_MAX:
+                    return
+                limit_s = CHAIN_S if timer.deadline == fired[-1].deadline else CATCH_UP_S
+                if self.pace.elapsed_s() > limit_s:
+                    self._yield_to_command(timer)
+                    return
+            fired.append(timer)
+            self._fire(timer)
+        if self.room.clock.stopped_at is not None:  # a timer may have stopped it at its own deadline
+            self.time = self.room.clock.stopped_at
 
-    def _call_or_report(self, time: float, name: str, player: Player | None, arguments: dict[str, Any]) -> None:
+    def _fire(self, timer: Timer) -> None:
+        self.room = replace(self.room, timers=self.room.timers[1:])
+        arguments = self.schema.timer_arguments(timer)
+        if arguments is None:
+            log.warning("canceled the timer %s, because its method is gone or has other parameters", timer.name)
+        elif not self._call_or_report(timer.deadline, timer.name, None, arguments):
+            self.announce_failure(timer.name)
+
+    def _yield_to_command(self, overdue: Timer) -> None:
+        """Let the command run before an overdue timer, in such a way that `ctx.time` never decreases."""
+        if self.time - overdue.deadline <= LAG_MAX_S:
+            self.time = overdue.deadline
+            return
+        timers = [replace(each, deadline=max(each.deadline, self.time)) for each in self.room.timers]
+        self.room = replace(self.room, timers=tuple(timers))
+        self.pace.on_behind(overdue.name)
+
+    def _call_or_report(
+        self, time: float, name: str, player: Player | None, arguments: dict[str, Any], *positional: object
+    ) -> bool:
         try:
-            self.room, _ = self._caller.call(self.room, time, name, player, arguments)
+            self.room, _ = self._caller.call(self.room, time, name, player, arguments, positional=positional)
         except InvalidMove as rejection:
             self._caller.report_rejection(name, rejection)
+            return False
+        return True

@@ -1,7 +1,7 @@
 """Runs commands on the host, and proposes the changes that result.
 
 The host does not wait for one change to be committed before it runs the next command. It works on the state as of
-its last proposal, which nothing else may read: players, bots and the clock see only the committed state. The
+its last proposal, from which it schedules ticks and timers. Players and bots see only the committed state. The
 working state ends with the host's session, and the next host runs the retried commands again.
 
 A move is applied exactly once because its change is the log entry that answers the request. A timer fires exactly
@@ -17,22 +17,28 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Sequence
-from typing import Protocol
+from dataclasses import replace
+from typing import NamedTuple, Protocol
 
 import trio
 
 from failover import Host, Request
 from failover.rooms.game import RoomRandom
 from failover.rooms.host import appending
+from failover.rooms.host.draft import Pace
 from failover.rooms.host.guest_presence import GuestPresence
-from failover.rooms.host.referee import Referee
+from failover.rooms.host.loop_log import LoopLog
+from failover.rooms.host.referee import LiveSource, Referee
+from failover.rooms.host.stalls import off_the_clock
+from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
+from failover.rooms.protocol.answers import Answer
 from failover.rooms.protocol.changes import encode_change, encode_room
-from failover.rooms.protocol.commands import Command, Presence, encode_command, parse_command_untrusted
+from failover.rooms.protocol.commands import TICK_S, Command, Presence, encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import PROTOCOL_VERSION
-from failover.rooms.protocol.view import RoomView
-from failover.rooms.rules.calls import OnBug
+from failover.rooms.protocol.view import RoomView, Signal
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import Schema
 
@@ -56,13 +62,34 @@ class CommandRunner(Protocol):
     async def update(self) -> None: ...
 
 
-class Proposer:
-    """Holds the working state for one period as host."""
+class Proposal(NamedTuple):
+    """A change that has been appended to the log."""
 
-    def __init__(self, schema: Schema, host: Host[RoomView], on_bug: OnBug) -> None:
+    log_index: int
+    size: int
+    reply: bytes
+
+
+class Proposer:
+    """Holds the working state for one period as host.
+
+    Args:
+        is_resuming: Whether this host has just opened a saved room, rather than taken over a running one.
+    """
+
+    def __init__(
+        self, schema: Schema, host: Host[RoomView], log: LoopLog, live: LiveSource, *, is_resuming: bool
+    ) -> None:
         self._schema = schema
         self._host = host
-        self._referee = Referee(schema, on_bug)
+        self._referee = Referee(schema, log.on_bug, live=live)
+        self._log = log
+        self._ticker = Ticker(schema)
+        self._must_stop_clock = is_resuming and schema.game.stop_clock_on_resume
+        self.deadline = math.inf
+        """The cluster time at which `advance` is due."""
+        self.rescheduled = Signal()
+        """Notified when `deadline` becomes earlier."""
         self._guests = GuestPresence(host)
         self._lock = trio.StrictFIFOLock()
         """Held from running a command until its change is proposed, so that the changes enter the log in order."""
@@ -99,10 +126,25 @@ class Proposer:
         while True:
             async with self._lock:
                 await self._catch_up()
-                index, reply = await self._propose(command)
-            await self._wait_for(index)
-            if index not in self._host.state.rejected:
-                return reply
+                proposal = await self._propose(command)
+            await self.wait_for(proposal.log_index)
+            if proposal.log_index not in self._host.state.rejected:
+                return proposal.reply
+
+    async def advance(self) -> Proposal | None:
+        """Run the timers and the tick that are due. Propose the change, unless there is none."""
+        async with self._lock:
+            await self._catch_up()
+            room, answer = self._run(commands.Tick(), None, self._ticker)
+            if room.revision == self._room.revision and room.time < self._time_entry_deadline():
+                self._reschedule()
+                return None
+            return await self._propose_result(room, answer, b"", None)
+
+    async def wait_for(self, index: int) -> None:
+        """Wait until the log entry at `index` has been applied."""
+        while self._host.state.index < index:
+            await self._host.state.changed.wait()
 
     async def update(self) -> None:
         """Propose whatever is due that no command asks for: a migration, or a change of the member list.
@@ -154,7 +196,12 @@ class Proposer:
         self._may_have_proposed = True
         self._people = None
         view = self._host.state
-        room = migrated(self._schema, view.room)
+        with off_the_clock(self._host):
+            room = migrated(self._schema, view.room)
+        if self._must_stop_clock and room.phase == "playing":
+            clock = room.clock.stopped(room.clock.read(room.time))
+            room = replace(room, clock=clock, revision=view.room.revision + 1)
+        self._must_stop_clock = False
         encoded = view.encoded
         if room is not view.room:
             encoded = encode_room(room)
@@ -162,33 +209,63 @@ class Proposer:
                 change = encode_change(view.room.revision, view.encoded, encoded, b"")
             else:  # a room's first change holds all of it, and depends on nothing earlier in the log
                 change = encode_change(None, b"", encoded, b"")
-            await self._wait_for(await self._append(change, None))
+            await self.wait_for(await self._append(change, None))
         self._room = room
         self._encoded = encoded
         self._last_rejected = view.last_rejected
+        self._reschedule()
 
     async def _propose(
         self, command: Command, request: Request | None = None, sender: bytes | None = None
-    ) -> tuple[int, bytes]:
-        """Run a command for `sender` or the host, and propose its change. Return the log index and the reply."""
-        host = self._host
-        now = host.time
-        random = RoomRandom(host.epoch, next(self._draws), now)
-        idle_s = now - self._served_at.get(sender, -math.inf)
-        deadline = now + min(max(BATCH_SHARE * idle_s, BATCH_MIN_S), BATCH_MAX_S)
-        room, answer = self._referee.run(self._room, command, sender, now, random, lambda: host.time < deadline)
-        self._served_at[sender] = host.time
+    ) -> Proposal:
+        """Run a command for `sender` or the host, and propose its change."""
+        room, answer = self._run(command, sender)
+        return await self._propose_result(room, answer, record_of(command, answer), request)
 
+    def _run(
+        self, command: Command, sender: bytes | None, ticker: Ticker | None = None
+    ) -> tuple[RoomState, Answer]:
+        began = trio.current_time()
+        idle_s = began - self._served_at.get(sender, -math.inf)
+        pace = Pace(
+            elapsed_s=lambda: trio.current_time() - began,
+            batch_s=min(max(BATCH_SHARE * idle_s, BATCH_MIN_S), BATCH_MAX_S),
+            on_behind=self._log.on_behind,
+        )
+        with off_the_clock(self._host) as now:
+            random = RoomRandom(self._host.epoch, next(self._draws), now)
+            result = self._referee.run(self._room, command, sender, now, random, pace, ticker)
+        self._served_at[sender] = trio.current_time()
+        return result
+
+    async def _propose_result(
+        self, room: RoomState, answer: Answer, moves: object, request: Request | None
+    ) -> Proposal:
         encoded = encode_room(room)
         reply = answer.encode()
-        change = encode_change(self._room.revision, self._encoded, encoded, reply, record_of(command, answer))
+        change = encode_change(self._room.revision, self._encoded, encoded, reply, moves)
         index = await self._append(change, request)
         # Only now, because a task that is canceled while it appends must leave the working state as it was.
         self._room = room
         self._encoded = encoded
+        self._reschedule()
         if room.match:
             self._schema.state.prepare(room)
-        return index, reply
+        return Proposal(index, sum(map(len, change)), reply)
+
+    def _reschedule(self) -> None:
+        self._ticker.follow(self._room)
+        deadline = min(self._ticker.next_call(self._room), self._time_entry_deadline())
+        if deadline < self.deadline:
+            self.rescheduled.notify()
+        self.deadline = deadline
+
+    def _time_entry_deadline(self) -> float:
+        """Return when the log needs another entry only to record the time; see `TICK_S`."""
+        is_waiting = self._room.timers or self._ticker.watches_time
+        if not is_waiting or self._room.clock.is_stopped:
+            return math.inf
+        return self._room.time + TICK_S
 
     async def _append(self, change: list[bytes], request: Request | None) -> int:
         """Propose a change, whose last part answers `request`. If this is canceled, the parts have no effect."""
@@ -196,10 +273,6 @@ class Proposer:
         for part in parts:
             await appending.propose(self._host, part)
         return await appending.propose(self._host, last_part, request)
-
-    async def _wait_for(self, index: int) -> None:
-        while self._host.state.index < index:
-            await self._host.state.changed.wait()
 
 
 def member_presence(host: Host[RoomView]) -> list[Presence]:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import assert_never
 
 from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
 from failover.rooms.host import guests, seating
-from failover.rooms.host.draft import Draft
+from failover.rooms.host.draft import Draft, Pace
+from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import OUTDATED, Answer, Outcome
 from failover.rooms.protocol.commands import MALFORMED, Command, HostCommand, OwnerCommand, PlayerCommand
@@ -19,6 +20,10 @@ from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
 from failover.rooms.values.conversion import Plain, encode
 
 BANNED_MAX = 256
+_UNHURRIED = Pace()
+
+LiveSource = Callable[[], Mapping[bytes, bytes]]
+"""Returns each person's latest live value in encoded form, by id."""
 
 
 class Referee:
@@ -28,9 +33,12 @@ class Referee:
         checks_places: Whether a newcomer can be refused for lack of a place. `LocalRoom` admits everyone.
     """
 
-    def __init__(self, schema: Schema, on_bug: OnBug = log_bug, *, checks_places: bool = True) -> None:
+    def __init__(
+        self, schema: Schema, on_bug: OnBug = log_bug, *, live: LiveSource = dict, checks_places: bool = True
+    ) -> None:
         self._schema = schema
         self._on_bug = on_bug
+        self._live = live
         self._checks_places = checks_places
 
     def run(
@@ -40,7 +48,8 @@ class Referee:
         sender: bytes | None,
         time: float,
         random: RoomRandom,
-        has_time: Callable[[], bool] = lambda: True,
+        pace: Pace = _UNHURRIED,
+        ticker: Ticker | None = None,
     ) -> tuple[RoomState, Answer]:
         """Fire the timers that are due, run the command, and return the new room and the answer.
 
@@ -48,23 +57,25 @@ class Referee:
 
         Args:
             sender: The member that sent the command, or None for the host's own commands.
-            has_time: A batch ends early once this returns False.
+            time: The cluster's time.
+            ticker: If given, its next tick runs after the timers, provided that it is due.
         """
         start = room
-        if room.events:  # they belong to the previous change
-            start = replace(room, events=())
-        draft = Draft(self._schema, GameCaller(self._schema, random, self._on_bug), start, time)
+        if room.events or room.clock.is_stopped:  # the events belong to the previous change
+            start = replace(room, events=(), clock=room.clock.as_of(time))
+        caller = GameCaller(self._schema, random, self._on_bug, self._live())
+        draft = Draft(self._schema, caller, start, room.clock.read(time), pace)
         draft.fire_timers()
-        outcome = draft.attempt(lambda: self._dispatch(draft, has_time, command, sender))
+        if ticker is not None:
+            ticker.run_next(draft)
+        outcome = draft.attempt(lambda: self._dispatch(draft, command, sender))
         if draft.room is start:
             room = replace(room, time=time)
         else:
             room = replace(draft.room, time=time, revision=room.revision + 1)
         return room, Answer(room.revision, outcome)
 
-    def _dispatch(
-        self, draft: Draft, has_time: Callable[[], bool], command: Command, sender: bytes | None
-    ) -> object:
+    def _dispatch(self, draft: Draft, command: Command, sender: bytes | None) -> object:
         """Run a command, and return the value of its answer."""
         if isinstance(command, PlayerCommand):
             return _run_player_command(draft, command, draft.player(sender))
@@ -74,9 +85,9 @@ class Referee:
             return self._run_host_command(draft, command)
         match command:
             case commands.Batch():
-                return self._run_batch(draft, has_time, command, sender)
+                return self._run_batch(draft, command, sender)
             case commands.GuestCall():
-                return guests.run_once(draft, command, partial(self._dispatch, draft, has_time))
+                return guests.run_once(draft, command, partial(self._dispatch, draft))
             case commands.GuestJoin():
                 guests.join(draft, command)
             case commands.Tick():
@@ -87,22 +98,20 @@ class Referee:
                 assert_never(command)
         return None
 
-    def _run_batch(
-        self, draft: Draft, has_time: Callable[[], bool], batch: commands.Batch, sender: bytes | None
-    ) -> list[Outcome]:
+    def _run_batch(self, draft: Draft, batch: commands.Batch, sender: bytes | None) -> list[Outcome]:
         """Run at least one move, and then as many as fit. Each is accepted or rejected on its own."""
         outcomes: list[Outcome] = []
         answer_size = 0
         for move in batch.moves:
             before = draft.room
             draft.fire_timers()  # the previous move may have started one that is due at once
-            outcome = draft.attempt(partial(self._dispatch, draft, has_time, move, sender))
+            outcome = draft.attempt(partial(self._dispatch, draft, move, sender))
             answer_size += len(encode(outcome))
             if outcomes and answer_size > PAYLOAD_MAX:
                 draft.room = before
                 break
             outcomes.append(outcome)
-            if not has_time() or draft.has_many_events():
+            if draft.pace.elapsed_s() >= draft.pace.batch_s or draft.has_many_events():
                 break
         return outcomes
 

@@ -9,7 +9,7 @@ from failover.logs import player_logger
 from failover.rooms.host import appending
 from failover.rooms.host.proposer import Proposer, member_presence, wait_for_proposals
 from failover.rooms.protocol.changes import parse_part_untrusted
-from failover.rooms.protocol.commands import MALFORMED, Command, Members, Presence, encode_command
+from failover.rooms.protocol.commands import MALFORMED, TICK_S, Command, Members, Presence, Tick, encode_command
 from failover.rooms.protocol.versions import CHANGES_VERSION
 from failover.rooms.protocol.view import RoomView
 
@@ -59,6 +59,19 @@ class LegacyProposer:
             await self._catch_up()
             if self._is_converted:
                 await self._successor.update()
+
+    async def keep_time(self) -> None:
+        """Commit a command whenever a timer is due, until the room is converted."""
+        host = self._host
+        while host.state.room.is_legacy:
+            room = host.state.room
+            if not room.timers:
+                await host.state.changed.wait()
+            elif (delay := min(room.timers[0].deadline, room.time + TICK_S) - host.time) > 0:
+                with trio.move_on_after(max(delay, 0.001)):
+                    await host.state.changed.wait()
+            else:
+                await self.commit(Tick())
 
     async def _catch_up(self) -> None:
         if not self._is_converted and self._can_convert and self._host.version >= CHANGES_VERSION:

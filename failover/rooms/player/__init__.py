@@ -7,6 +7,7 @@
     notifier.py       queues events, and wakes waiting tasks and threads
     requests.py       sends one command to the host
     outbox.py         sends the player's calls in order
+    pacing.py         evens out the arrival of a loop's states
     publisher.py      publishes the committed state to other threads
     live.py           exchanges the players' live values
     connectivity.py   pauses, splits and host migrations

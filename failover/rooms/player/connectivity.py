@@ -16,10 +16,12 @@ MISSING_POLL_S = 0.5
 
 
 class Connectivity:
-    """A room can be paused and split at once. Any thread may read `paused` and `split`."""
+    """A room can be paused and split at once. Any thread may read the public attributes."""
 
     def __init__(self, notifier: Notifier) -> None:
         self._notifier = notifier
+        self.host_name = ""
+        """The name of the latest host."""
         self.paused: Paused | None = None
         """The event that describes the current pause."""
         self.split: tuple[GenerationMet, ...] = ()
@@ -47,6 +49,7 @@ class Connectivity:
             case failover.QuorumRegained():
                 self._resume()
             case failover.HostChanged():
+                self.host_name = event.name
                 self._resume()
                 if event.cause != "founded":
                     self._notifier.notify(HostMigrated(event.name))

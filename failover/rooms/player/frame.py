@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
 from failover import MalformedBytes
 from failover.logs import player_logger
-from failover.rooms.events import EventsMissed, GameEvent, PhaseChanged, RoomEvent, StateChanged
+from failover.rooms.events import EventsMissed, GameEvent, PhaseChanged, RoomEvent, RulesFailed, StateChanged
 from failover.rooms.game import Player
 from failover.rooms.player.transitions import events_between
 from failover.rooms.protocol.event_log import Inbox
-from failover.rooms.protocol.state import Emitted, RoomState
+from failover.rooms.protocol.state import FAILURE, Emitted, RoomState
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch
 
@@ -54,15 +52,6 @@ class Frame:
         """The names of the connected spectators."""
         return tuple(each.name for each in self.room.spectators if each.is_connected)
 
-    def decode_live(self, values: Mapping[bytes, bytes]) -> dict[int, Any]:
-        """Return the connected players' live values by seat, given their encodings by id."""
-        live = {}
-        for player in self.room.players:
-            if player.is_connected and (data := values.get(player.id)):
-                with suppress(Mismatch, MalformedBytes):  # the sender's program has another `live_type`
-                    live[player.seat] = self.schema.live.decode_untrusted(data)
-        return live
-
 
 class Reader:
     """Advances one player's frame, and orders the events that lead to it. It is not thread-safe."""
@@ -77,9 +66,9 @@ class Reader:
         self._has_changed = self._has_warned = False
 
     def advance(self, room: RoomState, me: bytes, run: int = 0) -> None:
-        """Show a later state. Revisions are comparable only between states with the same `run`."""
+        """Show a state if it is later. Revisions are comparable only between states with the same `run`."""
         shown = self.frame.room
-        if (room.revision, run) == (shown.revision, self.run):
+        if (run, room.revision) <= (self.run, shown.revision):
             return
         stage = shown.stage
         for event in events_between(shown, room, me):
@@ -104,7 +93,9 @@ class Reader:
         self._has_changed = False
         return events, [StateChanged()] if has_changed else []
 
-    def _decode(self, event: Emitted) -> GameEvent | EventsMissed:
+    def _decode(self, event: Emitted) -> RoomEvent:
+        if event.to == FAILURE:
+            return RulesFailed(event.value.decode(errors="replace"))
         try:
             return GameEvent(self._schema.event.decode_untrusted(event.value)) if event.value else EventsMissed()
         except (Mismatch, MalformedBytes) as error:

@@ -189,6 +189,7 @@ class Link:
     def _publish(self) -> None:
         room = self._member.state.room
         self.guest_url.on_code(room.guest_code)
+        self.live.forget_disconnected(room)
         try:
             self.publisher.publish(room, self._run)
         except WrongVersion as error:

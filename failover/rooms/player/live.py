@@ -1,4 +1,4 @@
-"""Exchanges the players' live values, which bypass the log and the host.
+"""Exchanges the players' live values, which bypass the log.
 
 Each player sends their latest value straight to the others, as an unreliable message: a `Member.new_key`, which
 increases even across restarts, and then the encoded value. The value with the highest key wins.
@@ -13,13 +13,18 @@ from contextlib import suppress
 import trio
 
 from failover import Closed, Member
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView, Signal
 
 KEY_SIZE = 16
 INTERVAL_S = 0.01
 """The shortest time between two messages, so that an uncapped frame rate cannot flood the network."""
+FIRST_REPEAT_S = 0.05
+"""A new value is repeated early, because a lost one would leave a key pressed."""
 REPEAT_S = 0.2
 """An unchanged value is sent again this often, to replace a lost message and to reach newcomers."""
+CLEARING_S = 3.0
+"""For how long a player without a value sends an empty one, to replace any that an earlier process published."""
 
 
 class LiveValues:
@@ -46,6 +51,12 @@ class LiveValues:
         values = {sender: message[KEY_SIZE:] for sender, message in self._received.copy().items()}
         return values | {me: self._own}
 
+    def forget_disconnected(self, room: RoomState) -> None:
+        """Drop the values of disconnected players, so that a key is not pressed again when one returns."""
+        for player in room.players:
+            if not player.is_connected and player.id in self._received:
+                self._received[player.id] = self._received[player.id][:KEY_SIZE]
+
     async def run(self, member: Member[RoomView]) -> None:
         """Send and receive values until the member stops."""
         async with trio.open_nursery() as nursery:
@@ -54,13 +65,19 @@ class LiveValues:
                 await self._send(member)
 
     async def _send(self, member: Member[RoomView]) -> None:
+        sent_at = -math.inf
+        repeat_s = 0.0
+        cleared_at = trio.current_time() + CLEARING_S
         while True:
-            with trio.move_on_after(REPEAT_S if self._own else math.inf):
+            with trio.move_on_after(repeat_s if self._own or sent_at < cleared_at else math.inf):
                 while not self._is_unsent:
                     await self._published.wait()
+            if trio.current_time() < sent_at + INTERVAL_S:
+                await trio.sleep_until(sent_at + INTERVAL_S)
+            repeat_s = FIRST_REPEAT_S if self._is_unsent else REPEAT_S
             self._is_unsent = False
+            sent_at = trio.current_time()
             member.send_unreliable(member.new_key() + self._own, "all")
-            await trio.sleep(INTERVAL_S)
 
     async def _receive(self, member: Member[RoomView]) -> None:
         async for sender, _, _, message in member.unreliable():

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from failover.logs import player_logger
 from failover.rooms.player.notifier import Notifier
+from failover.rooms.player.pacing import Pacer
 from failover.rooms.protocol.commands import TICK_S
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.migration import check_readable
@@ -34,6 +35,18 @@ class Publisher:
         self._clock = clock
         self.latest: Published | None = None
         """None until the player has entered the room. It keeps its value while the member is reopened."""
+        self._pacer = Pacer()
+        self._held: tuple[Published, float] | None = None
+        """The state before `latest` in a game loop, and the local time until which frames should show it."""
+
+    def paced(self) -> Published | None:
+        """Return the state that a frame should show now. Any thread may call this."""
+        held = self._held
+        if held is not None:
+            previous, until = held
+            if self._clock() < until:
+                return previous
+        return self.latest
 
     def publish(self, room: RoomState, run: int) -> None:
         """Show a state. Raises WrongVersion instead if it was written by rules that differ too much."""
@@ -45,7 +58,10 @@ class Publisher:
         had_events = previous is not None and previous.room.event_count > 0
         if room.is_legacy and room.event_count and not had_events:
             log.warning("ctx.emit has no effect until every player has opened this room with the newer library")
-        self.latest = Published(room, self._clock(), run)
+        now = self._clock()
+        if self._schema.tick_rates and previous is not None:
+            self._held = previous, self._pacer.schedule(room.time, now)
+        self.latest = Published(room, now, run)
         # A tick that only advances the clock must not cause a redraw.
         if previous is None or previous.room.revision != room.revision or previous.run != run:
             self._notifier.notify()
@@ -54,7 +70,8 @@ class Publisher:
         """Estimate the room's clock. It stops without a host, so the estimate stops once a tick is overdue."""
         latest = self.latest
         assert latest is not None
-        return latest.room.time + min(self._clock() - latest.arrived_at, 1.5 * TICK_S)
+        elapsed_s = min(self._clock() - latest.arrived_at, 1.5 * TICK_S)
+        return latest.room.clock.read(latest.room.time + elapsed_s)
 
 
 def _rules_of(room: RoomState) -> object:

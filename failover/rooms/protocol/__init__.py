@@ -5,6 +5,7 @@ Released libraries and saved rooms depend on these bytes. Nothing here calls the
     versions.py    how the members agree on a protocol
     commands.py    what a player, a gateway or the host asks for
     answers.py     what the host replies
+    clock.py       the clock that the rules see, and can stop
     state.py       the replicated state of a room, and who may sit where
     delta.py       the difference between two encoded states
     changes.py     the log entries, which carry those differences

@@ -12,7 +12,7 @@ entries, so their meaning must never change.
 
 from __future__ import annotations
 
-from dataclasses import replace
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from failover import MalformedBytes
@@ -25,6 +25,9 @@ NOT_APPLIED = b"\x00"
 CHUNK_SIZE = 60_000
 TYPES_PREFIX = "This is not a player's name, but the types of the values in this room: "
 """Marks `RoomState.types` among the banned names; see `encode_room`. It is longer than any name."""
+_EXTRAS_PREFIX = "This is not a player's name, but fields that older libraries do not know: "
+_EXTRAS = {"clock": {"offset": 0.0, "stopped_at": None}, "inputs": []}
+"""The fields that failover 0.3.0 lacks, with their defaults. Other values travel among the banned names too."""
 _PART = b"P"
 _CHANGE = b"C"
 _MOVE = b"M"
@@ -68,25 +71,48 @@ class Part(NamedTuple):
 
 def encode_room(room: RoomState) -> bytes:
     """Encode everything about a room except its clock, which every log entry carries anyway."""
-    banned = room.banned
+    dumped: Any = ROOM.dump(room)
+    plain = dumped | {"time": 0.0, "types": ""}
+    # Members with failover 0.3.0 reject a new field, but they keep a banned name, even as the host.
+    banned = list(room.banned)
     if room.types:
-        # Members with failover 0.3.0 reject a new field, but they keep a banned name, even as the host.
-        banned = (*banned, room.types)
-    plain: Any = ROOM.dump(replace(room, time=0.0, banned=banned, types=""))
+        banned.append(room.types)
+    extras = {name: value for name, default in _EXTRAS.items() if (value := plain.pop(name)) and value != default}
+    if extras:
+        banned.append(_EXTRAS_PREFIX + encode(extras).hex())
+    plain["banned"] = banned
     return encode({name: value for name, value in plain.items() if value or name not in _OPTIONAL})
 
 
 def decode_room_untrusted(encoded: bytes) -> RoomState:
     """Reverse `encode_room`. Raises MalformedBytes or Mismatch."""
     plain = decode_untrusted(encoded)
-    if type(plain) is dict:
-        plain = _OPTIONAL | plain
+    if type(plain) is dict and type(plain.get("banned")) is list:
+        plain = _OPTIONAL | _EXTRAS | plain | _split_banned(plain["banned"])
     room: RoomState = ROOM.load(plain)
-    for entry in room.banned:
-        if entry.startswith(TYPES_PREFIX):
-            names = tuple(name for name in room.banned if name != entry)
-            return replace(room, types=entry, banned=names)
     return room
+
+
+def _split_banned(entries: list[object]) -> dict[str, object]:
+    """Return the fields that are encoded as banned names, including the real names."""
+    names: list[object] = []
+    fields: dict[str, object] = {"banned": names}
+    for entry in entries:
+        if isinstance(entry, str) and entry.startswith(TYPES_PREFIX):
+            fields["types"] = entry
+        elif isinstance(entry, str) and entry.startswith(_EXTRAS_PREFIX):
+            fields |= _parse_extras(entry.removeprefix(_EXTRAS_PREFIX))
+        else:
+            names.append(entry)
+    return fields
+
+
+def _parse_extras(digits: str) -> dict[str, object]:
+    with suppress(ValueError):
+        extras = decode_untrusted(bytes.fromhex(digits))
+        if type(extras) is dict:
+            return {name: value for name, value in extras.items() if name in _EXTRAS}
+    raise MalformedBytes("the extra fields of a room are malformed")
 
 
 def encode_change(base: int | None, old: bytes, new: bytes, reply: bytes, moves: object = b"") -> list[bytes]:

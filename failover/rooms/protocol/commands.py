@@ -18,7 +18,7 @@ from failover.rooms.values.conversion import Converter, Mismatch, decode_untrust
 BATCH_MAX = 64
 """How many moves of a `Batch` the host runs at most."""
 TICK_S = 1.0
-"""While a timer is running, the host writes the time to the log at least this often.
+"""While a timer is running or a tick reads `ctx.time`, the host logs the time at least this often.
 
 A new host resumes the clock from the last log entry, so a host migration extends a timer by at most this much.
 """

@@ -9,6 +9,8 @@ The search for matches is a heuristic. It affects only the size of the delta, an
 
 from __future__ import annotations
 
+import re
+
 from failover import MalformedBytes
 
 Delta = list[bytes | tuple[int, int]]
@@ -22,10 +24,23 @@ LONG = 1024
 """Repetitive data has short matches everywhere. After several in a row, a match of this size is searched for."""
 FAR_SEARCHES_MAX = 64
 """How often one delta may search all of the old bytes, which bounds the time for a state that changes a lot."""
+REFINED_SIZES = range(1000, 100_000)
+"""A delta with this many literal bytes gets a second pass. A smaller one fits in a datagram anyway."""
+_PAIRS = (list, tuple)
+_UNCHANGED = re.compile(bytes(12) + b"\0*")
+"""In the XOR of two byte strings, a run that is cheaper to copy than to send."""
 
 
 def diff(old: bytes, new: bytes) -> Delta:
     """Return a delta that turns `old` into `new`."""
+    delta = _search(old, new)
+    if sum(len(each) for each in delta if isinstance(each, bytes)) in REFINED_SIZES:
+        return _refine(old, delta)
+    return delta
+
+
+def _search(old: bytes, new: bytes) -> Delta:
+    """Find the long runs that the two have in common, wherever they have moved."""
     delta: Delta = []
     far_searches = short_matches = 0
     source = at = done = 0  # `new[at]` is compared with `old[source]`; `new[:done]` is in the delta
@@ -52,17 +67,55 @@ def diff(old: bytes, new: bytes) -> Delta:
     return delta
 
 
+def _refine(old: bytes, delta: Delta) -> Delta:
+    """Find the short runs between many small edits, such as the fields between the positions of moving objects.
+
+    Each literal is compared with the old bytes after the previous copy. An insertion or a removal shifts the rest
+    of it, which is therefore compared with the old bytes before the next copy.
+    """
+    refined: Delta = []
+    padded: Delta = [(0, 0), *delta, (len(old), 0)]
+    for previous, piece, following in zip(padded, delta, padded[2:], strict=False):
+        if not isinstance(piece, bytes):
+            refined.append(piece)
+            continue
+        rest = _append_aligned(refined, old, previous[0] + previous[1], piece)
+        rest = _append_aligned(refined, old, following[0] - len(rest), rest)
+        if rest:
+            refined.append(rest)
+    return refined
+
+
+def _append_aligned(delta: Delta, old: bytes, source: int, literal: bytes) -> bytes:
+    """Append the pieces of `literal` up to its last run that equals `old[source:]`, and return the rest."""
+    skipped = max(0, -source)  # after an insertion, the literal can reach back beyond the start of `old`
+    base = bytes(skipped) + old[source + skipped : source + len(literal)]
+    difference = int.from_bytes(base) ^ int.from_bytes(literal[: len(base)])
+    done = 0
+    for run in _UNCHANGED.finditer(difference.to_bytes(len(base)), skipped):
+        start, end = run.span()
+        if start > done:
+            delta.append(literal[done:start])
+        delta.append((source + start, end - start))
+        done = end
+    return literal[done:]
+
+
 def patch_untrusted(old: bytes, delta: list[object], size_max: int) -> bytes:
     """Return the result of applying a delta to `old`. Raises MalformedBytes if it is invalid or too large."""
+    view = memoryview(old)
+    old_size = len(old)
     pieces: list[bytes | memoryview] = []
-    for piece in delta:
-        match piece:
-            case bytes():
-                pieces.append(piece)
-            case [int(start), int(size)] if 0 <= start < start + size <= len(old):
-                pieces.append(memoryview(old)[start : start + size])
-            case _:
-                raise MalformedBytes("a delta has an invalid piece")
+    for piece in delta:  # a tick can have hundreds of pieces, for which `match` is several times slower
+        if type(piece) is bytes:
+            pieces.append(piece)
+            continue
+        if not isinstance(piece, _PAIRS) or len(piece) != 2:
+            raise MalformedBytes("a delta has an invalid piece")
+        start, size = piece
+        if not (isinstance(start, int) and isinstance(size, int) and 0 <= start < start + size <= old_size):
+            raise MalformedBytes("a delta has an invalid range")
+        pieces.append(view[start : start + size])
     if sum(map(len, pieces)) > size_max:
         raise MalformedBytes("the result of a delta is too large")
     return b"".join(pieces)

@@ -82,12 +82,12 @@ def _count_moves(entry: bytes) -> int:
 def is_play(before: RoomState, after: RoomState, *, is_requested: bool) -> bool:
     """Return whether a command that holds no accepted move is play all the same.
 
-    Timers, bots and presence are play only if they end a match. Readiness never is, because many programs declare
-    it without asking the player.
+    Ticks, timers, bots and presence are play only if they end a match, or act on a new live value. Readiness never
+    is, because many programs declare it without asking the player.
     """
     if before.phase == "playing" and (after.phase, after.match) != ("playing", before.match):
         return True
-    if before.guests.keys() != after.guests.keys():
+    if before.guests.keys() != after.guests.keys() or before.inputs != after.inputs:
         return True
     return is_requested and _choices(before) != _choices(after)
 

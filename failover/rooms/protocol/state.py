@@ -12,9 +12,12 @@ from typing import Any, Literal
 
 from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player, has_guests
 from failover.rooms.protocol.answers import LastCall
+from failover.rooms.protocol.clock import GameClock
 from failover.rooms.values.conversion import Converter, Plain, encode
 
 SCREENS_MAX = 8
+FAILURE = (b"failure",)
+"""The recipients of an event whose value names a method that has failed. Older libraries deliver it to no one."""
 
 
 @dataclass(frozen=True)
@@ -24,6 +27,7 @@ class Timer:
     name: str
     arguments: bytes
     deadline: float
+    """A reading of `RoomState.clock`."""
 
 
 @dataclass(frozen=True)
@@ -117,6 +121,9 @@ class RoomState:
     """The secret in `Room.url`. A kick clears it, and the first member to notice supplies a new one."""
     types: str = ""
     """The names that go with the positions in the stored values. See `SavedTypes`."""
+    clock: GameClock = GameClock()
+    inputs: tuple[int, ...] = ()
+    """For each seat, a checksum of the last live value with which the rules changed the room, or 0."""
 
     @property
     def stage(self) -> int:

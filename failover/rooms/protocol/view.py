@@ -42,7 +42,7 @@ class RoomView:
     changed: Signal
     """Notified after every batch of commands."""
     rescheduled: Signal
-    """Notified only when the phase or the timers change, so that other moves do not wake the host's tasks."""
+    """Notified only when a match starts or ends, so that other moves do not wake the host's tasks."""
     events: EventLog
     is_current: bool
     """Whether the members have agreed on this library's protocol, so that all commands can be used."""

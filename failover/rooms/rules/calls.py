@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -36,12 +36,17 @@ def reason_of(rejection: Exception) -> str:
 
 
 class GameCaller:
-    """Makes the calls that one command causes. They share its random numbers."""
+    """Makes the calls that one command causes. They share its random numbers and live values."""
 
-    def __init__(self, schema: Schema, random: RoomRandom, on_bug: OnBug) -> None:
+    def __init__(
+        self, schema: Schema, random: RoomRandom, on_bug: OnBug, live: Mapping[bytes, bytes] | None = None
+    ) -> None:
         self._schema = schema
         self._random = random
         self._on_bug = on_bug
+        self._live = live or {}
+        self.has_read_time = False
+        """Whether the latest call that returned has used `ctx.time`."""
 
     def call(
         self,
@@ -51,6 +56,8 @@ class GameCaller:
         player: Player | None,
         arguments: dict[str, Any],
         move: Method | None = None,
+        *,
+        positional: tuple[object, ...] = (),
     ) -> tuple[RoomState, Plain | None]:
         """Call a method. Return the new room, and the plain return value if the method is `move`.
 
@@ -58,11 +65,11 @@ class GameCaller:
             InvalidMove: The method rejected the call or failed, or its result cannot be stored.
         """
         schema = self._schema
-        room = replace(room, time=time)
-        ctx = CallContext(schema, room, self._random, player)
+        ctx = CallContext(schema, room, time, self._random, player, self._live)
 
         def run(state: Any) -> tuple[RoomState, Plain | None]:
-            returned = getattr(schema.game, name)(state, ctx, **arguments)
+            returned = getattr(schema.game, name)(state, ctx, *positional, **arguments)
+            self.has_read_time = ctx.has_read_time
             value = move.dump_result(returned) if move else None
             return ctx.finish(), value
 
@@ -73,7 +80,11 @@ class GameCaller:
             if move is not None and move.is_lobby_move:
                 return run(ctx.lobby)
             data, (finished, value) = schema.state.edit(room, run)
-            return schema.with_state(finished, data), value
+            finished = schema.with_state(finished, data)
+            inputs = ctx.inputs()
+            if inputs != room.inputs and finished != room:
+                finished = replace(finished, inputs=inputs)
+            return finished, value
         except InvalidMove:
             raise
         except BaseException as error:

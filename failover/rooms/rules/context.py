@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+import zlib
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import cached_property
 from typing import Any
@@ -24,7 +25,16 @@ RESULT = Converter(Any, "the result of the match")
 class CallContext:
     """A `GameContext` whose changes take effect only through `finish`."""
 
-    def __init__(self, schema: Schema, room: RoomState, random: RoomRandom, player: Player | None) -> None:
+    def __init__(
+        self,
+        schema: Schema,
+        room: RoomState,
+        time: float,
+        random: RoomRandom,
+        player: Player | None,
+        live: Mapping[bytes, bytes],
+    ) -> None:
+        self._encoded_live = live
         self._schema = schema
         self._player = player
         self._stage = room.stage
@@ -33,7 +43,7 @@ class CallContext:
         self._room = room
         self.players = room.current_players(schema.game)
         self.random = random
-        self.time = room.time
+        self._time = time
         self.match = room.match
 
     def finish(self) -> RoomState:
@@ -47,6 +57,50 @@ class CallContext:
     def lobby(self) -> Any:
         """See `GameContext.lobby`. Most calls do not use it, and then do not pay for it."""
         return self._schema.load_lobby(self._room)
+
+    @cached_property
+    def time(self) -> float:
+        """See `GameContext.time`."""
+        return self._time
+
+    @property
+    def has_read_time(self) -> bool:
+        """Whether the call has depended on the clock."""
+        return "time" in vars(self)
+
+    @cached_property
+    def live(self) -> Mapping[int, Any]:
+        """See `GameContext.live`."""
+        return self._schema.decode_live(self.players, self._encoded_live)
+
+    def inputs(self) -> tuple[int, ...]:
+        """Return `RoomState.inputs` after this call. A seat whose value has disappeared keeps its checksum."""
+        checksums = list(self._room.inputs)
+        if "live" in vars(self):
+            for player in self.players:
+                if player.is_connected and (data := self._encoded_live.get(player.id)):
+                    checksums += [0] * (player.seat + 1 - len(checksums))
+                    checksums[player.seat] = zlib.crc32(data)
+        return tuple(checksums)
+
+    @property
+    def is_clock_stopped(self) -> bool:
+        """See `GameContext.is_clock_stopped`."""
+        return self._room.clock.is_stopped
+
+    def stop_clock(self) -> None:
+        """See `GameContext.stop_clock`."""
+        self._require_match("stop_clock")
+        if self._room.is_legacy:
+            raise UsageError(
+                "ctx.stop_clock works only once every player has opened this room with the newer library"
+            )
+        if self._room.phase == "playing":
+            self._room = replace(self._room, clock=self._room.clock.stopped(self.time))
+
+    def start_clock(self) -> None:
+        """See `GameContext.start_clock`."""
+        self._room = replace(self._room, clock=self._room.clock.started())
 
     @property
     def player(self) -> Player:
@@ -106,6 +160,7 @@ class CallContext:
                 f"the result of the match is too large: {size:,} bytes, and the limit is {STATE_MAX:,}"
             )
         self._room = replace(self._room, phase="over", result=plain, timers=())
+        self.start_clock()
 
     def _require_match(self, name: str) -> None:
         if not self._is_in_match:

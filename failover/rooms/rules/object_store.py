@@ -122,7 +122,7 @@ class ObjectStore:
         except BaseException:
             self._constants.restore()
             raise
-        data = written.data
+        data = room.game if written.data == room.game else written.data  # the caller may keep the old room
         if self._is_strict or not written.objects.keys().isdisjoint(self._globals.keys()):
             self._keep(data)
             return data, result

@@ -11,8 +11,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from failover import UsageError
-from failover.rooms.game import DURING_MATCH, ROLE, Game
+from failover import MalformedBytes, UsageError
+from failover.rooms.game import DURING_MATCH, ROLE, TICK_RATE, Game, Player
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import GAME_VERSION_MAX
 from failover.rooms.rules.annotated_store import AnnotatedStore, SharingWarnings
@@ -127,7 +127,12 @@ class Schema:
         self._warnings = SharingWarnings(kind)
         self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
         """The game's moves and timers, by role and name."""
+        self.tick_rates: dict[str, float] = {}
+        """The rate of each `@tick` method, by name."""
         for name, function in inspect.getmembers(kind, inspect.isfunction):
+            if hasattr(function, TICK_RATE):
+                _check_tick(name, function)
+                self.tick_rates[name] = getattr(function, TICK_RATE)
             if hasattr(function, ROLE):
                 self.methods[getattr(function, ROLE)][name] = Method(name, function, is_legacy)
             if hasattr(function, DURING_MATCH) and self.lobby is None:
@@ -185,6 +190,15 @@ class Schema:
         """Return the room with a state that `self.state` has encoded."""
         return dataclasses.replace(room, game=data, shape=self.state.shape)
 
+    def decode_live(self, players: Sequence[Player], values: Mapping[bytes, bytes]) -> dict[int, Any]:
+        """Return the connected players' live values by seat, given their encodings by id."""
+        live = {}
+        for player in players:
+            if player.is_connected and (data := values.get(player.id)):
+                with suppress(Mismatch, MalformedBytes):  # the sender's program has another `live_type`
+                    live[player.seat] = self.live.decode_untrusted(data)
+        return live
+
     def timer_arguments(self, timer: Timer) -> dict[str, Any] | None:
         """Return the arguments for a timer's method, or None if the rules have no method that accepts them."""
         with suppress(KeyError, TypeError, Mismatch):
@@ -228,6 +242,18 @@ def _check_attributes(kind: type[Game[Any]]) -> None:
             raise UsageError(f"{name}.{hook} must not be async")
     if not inspect.iscoroutinefunction(kind.run_on_host):
         raise UsageError(f"{name}.run_on_host must be async; write `async def run_on_host(self, host)`")
+
+
+def _check_tick(name: str, function: Callable[..., Any]) -> None:
+    if hasattr(function, ROLE) or hasattr(Game, name):
+        raise UsageError(f"{function.__qualname__} is a move, a timer or a hook, so it cannot also be a tick")
+    with suppress(TypeError):
+        inspect.signature(function).bind("self", "state", "ctx", "dt")
+        if not inspect.iscoroutinefunction(function):
+            return
+    raise UsageError(
+        f"{function.__qualname__} must have the form `def {name}(self, state, ctx, dt)`, without async"
+    )
 
 
 def _new_store(kind: type[Game[Any]], is_legacy: bool, is_strict: bool) -> AnnotatedStore | ObjectStore:

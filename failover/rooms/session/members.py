@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import logging
+from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
 
 from failover import Host, Member
+from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.proposer import CommandRunner, Proposer
 from failover.rooms.host.server import serve
+from failover.rooms.host.timekeeper import keep_time
 from failover.rooms.legacy.proposer import LegacyProposer, needs_legacy_proposer
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.view import RoomView
@@ -42,8 +46,13 @@ async def open_room_member(
 async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) -> None:
     """Host a room under the protocol that its members have agreed on."""
     runtime = options.runtime
-    proposer = Proposer(options.schema, host, runtime.on_bug)
+    log = LoopLog(options.schema, runtime.on_bug, partial(runtime.log_problem, logging.WARNING))
+    live = partial(link.live.latest, host.id)
+    proposer = Proposer(options.schema, host, log, live, is_resuming=link.publisher.latest is None)
     runner: CommandRunner = proposer
+    timekeepers: list[Callable[[], Awaitable[None]]] = [partial(keep_time, host, proposer)]
     if needs_legacy_proposer(host):
-        runner = LegacyProposer(host, proposer)
-    await serve(options.schema, host, runner, link.on_misfit, runtime.on_bug, runtime.run_in_thread)
+        legacy = LegacyProposer(host, proposer)
+        runner = legacy
+        timekeepers.append(legacy.keep_time)
+    await serve(options.schema, host, runner, timekeepers, link.on_misfit, runtime.on_bug, runtime.run_in_thread)

@@ -16,6 +16,8 @@ from failover.rooms.session.runtime import Runtime
 DIGEST_EVERY = 16
 BLOCKED_MAX_S = 30.0
 """How long the rules may block the host. A migration rarely helps, because the next host runs the same code."""
+LOOP_TIMING: dict[str, Any] = {"snapshot_entries": 300, "kept_entries": 300, "snapshot_replay_s": 0.2}
+"""A loop soon logs far more than its state holds, so a returning player is better served by a snapshot."""
 _GATEWAY_OPTIONS = ("guest_bind", "guest_port")
 
 
@@ -49,6 +51,8 @@ class RoomOptions:
         """Return the keyword arguments for `open_member`."""
         options = {name: value for name, value in self.network.items() if name not in _GATEWAY_OPTIONS}
         options["settings"] = room_settings(options.get("settings"))
+        if self.schema.tick_rates:
+            options["settings"] = _with_short_log(options["settings"])
         options["surroundings"] = filtering_disk_callbacks(self.surroundings)
         return options
 
@@ -81,3 +85,10 @@ def room_settings(settings: failover.Settings | None) -> failover.Settings:
     if settings.survivor_continues is None and settings.timing.voters_kept == 1:
         settings = replace(settings, survivor_continues=True)
     return settings
+
+
+def _with_short_log(settings: failover.Settings) -> failover.Settings:
+    default = failover.Settings().timing
+    if any(getattr(settings.timing, name) != getattr(default, name) for name in LOOP_TIMING):
+        return settings
+    return replace(settings, timing=replace(settings.timing, **LOOP_TIMING))

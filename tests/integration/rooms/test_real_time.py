@@ -8,7 +8,6 @@ import statistics
 import pytest
 import trio
 
-import failover
 from failover import NetSettings, Settings, UsageError
 from failover.rooms import InvalidMove, LocalRoom, move
 from failover.rooms.player import live
@@ -180,12 +179,10 @@ class Slow(Diary):
     @move
     def think(self, journal, ctx) -> None:
         journal.lines.append("think")
-        Slow.spent_s += 0.002
+        trio.lowlevel.current_clock().jump(0.002)
 
 
-async def test_a_flood_is_cut_into_slices_between_which_the_others_move(party, monkeypatch):
-    Slow.spent_s, real_time = 0.0, failover.Host.time.fget
-    monkeypatch.setattr(failover.Host, "time", property(lambda host: real_time(host) + Slow.spent_s))
+async def test_a_flood_is_cut_into_slices_between_which_the_others_move(party):
     _, ben, cyn = await party.match(Slow)
     flood = [ben.room.send(Slow.think) for _ in range(256)]
     positions = [await cyn.room.send(Diary.write, "mine") for _ in range(10)]

@@ -194,3 +194,44 @@ def test_a_program_that_cannot_start_is_reported_once(start, program, message):
 def test_a_game_that_needs_more_players_says_how_to_get_them(start):
     game = start(GAME.replace("= 1, 2", "= 4, 6"), "--players", "1", "game.py")
     game.expect("A match needs 4 players or bots. For more players, pass --players 4")
+
+
+DEBUGGED = """
+from failover.rooms import Game, create_room, move, tick
+from failover.rooms.session import options
+
+options.BLOCKED_MAX_S = 0.5
+
+class Count(Game[list[float]]):
+    id = "org.example.count"
+
+    def setup(self, ctx):
+        return [0]
+
+    @tick(10)
+    def update(self, state, ctx, dt):
+        state[0] += dt
+
+    @move
+    def inspect(self, state, ctx):
+        breakpoint()
+        return "inspected"
+
+with create_room(Count, name="Me") as room:
+    room.ready()
+    while room.phase != "playing" or not room.survives_crash:
+        room.poll(timeout=1)
+    if room.seat == 1:
+        print(room.send(Count.inspect).result(), "by", room.host_name)
+    while True:
+        room.poll(timeout=1)
+"""
+
+
+def test_a_breakpoint_in_the_rules_does_not_move_the_host(start):
+    game = start(DEBUGGED, "game.py")
+    game.expect(r"1 Ada \| \(Pdb\)")
+    game.type("1 !import time; time.sleep(3)")
+    game.type("1 continue")
+    game.expect("inspected by Ada")
+    assert "cannot host or respond" not in game.output

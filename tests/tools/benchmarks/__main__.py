@@ -24,6 +24,8 @@ from tests.tools.benchmarks import (
     guests,
     http_load,
     lane,
+    long_loop,
+    loop,
     net_cost,
     objects,
     packed,
@@ -49,6 +51,8 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "rooms": rooms.rooms,
     "objects": objects.objects,
     "real-time": real_time.real_time,
+    "loop": loop.loop,
+    "long-loop": long_loop.long_loop,
     "guests": guests.guests,
     "kill": changes.kills,
     "departures": departures.departures,
@@ -98,7 +102,7 @@ COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup", 
     "--link",
     default="",
     metavar="PROFILE",
-    help="Emulate this link in `departures` and `real-time`, such as office.",
+    help="Emulate this link in `departures`, `loop` and `real-time`, such as office.",
 )
 @click.option("--baseline", metavar="REV", help=f"Also run {', '.join(COMPARABLE)} on this git revision.")
 @click.option("--repeat", type=click.IntRange(1), default=1, help="Report the medians of this many repetitions.")

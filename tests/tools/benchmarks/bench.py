@@ -32,6 +32,7 @@ class Sizes:
     startups: int = 7
     idle_s: float = 15.0
     paced_s: float = 15.0
+    loop_minutes: tuple[float, ...] = (10, 60)
     http_s: int = 5
     grown_commits: int = 300_000
     room_moves: int = 20_000
@@ -56,6 +57,7 @@ class Sizes:
             startups=1,
             idle_s=2.0,
             paced_s=2.0,
+            loop_minutes=(0.5,),
             http_s=1,
             grown_commits=20_000,
             room_moves=200,

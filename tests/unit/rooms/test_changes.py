@@ -86,6 +86,19 @@ def test_a_delta_is_exact_for_repetitive_bytes(old, new):
     assert patch_untrusted(old, decode_untrusted(encode(diff(old, new))), len(new)) == new
 
 
+@pytest.mark.parametrize("seed", range(30))
+def test_a_delta_of_moving_objects_is_exact_and_omits_their_other_fields(seed):
+    rng = random.Random(seed)
+    rows = [rng.randbytes(36) for _ in range(100)]
+    moved = [rng.randbytes(16) + row[16:] for row in rows]
+    at = rng.randrange(100)
+    moved[at : at + rng.randrange(3)] = [rng.randbytes(rng.randrange(40))]
+    old, new = b"".join(rows), b"".join(moved)
+    delta = encode(diff(old, new))
+    assert patch_untrusted(old, decode_untrusted(delta), len(new)) == new
+    assert len(delta) < 0.7 * len(new)
+
+
 def scatter(items):
     for at in range(0, len(items), len(items) // 5):
         items[at] = 70_000

@@ -6,6 +6,7 @@ import pytest
 
 from failover import Context, Epoch
 from failover.rooms.game import RoomRandom
+from failover.rooms.host.draft import Draft
 from failover.rooms.host.referee import Referee
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.changes import encode_change, encode_room
@@ -50,7 +51,9 @@ def test_protocol_1_gives_the_released_replies_and_snapshots(transcript):
 
 
 @pytest.mark.parametrize("transcript", transcripts(3, "454c94c2"))
-def test_protocol_3_gives_the_released_commands_replies_and_log_entries(transcript):
+def test_protocol_3_gives_the_released_commands_replies_and_log_entries(transcript, monkeypatch):
+    # A failed timer now adds an event, which the release skips. A test with its real processes covers that.
+    monkeypatch.setattr(Draft, "announce_failure", lambda draft, name: None)
     referee = Referee(schema_of(getattr(games, transcript["game"])), ignore_bug)
     room = RoomState(version=1)
     for step, data, context in steps_of(transcript):

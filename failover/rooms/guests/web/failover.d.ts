@@ -65,6 +65,8 @@ export interface Events {
   event: any;
   /** Some game events were lost, because this phone was away for too long. */
   missed: undefined;
+  /** A tick or a timer of the rules has failed. The value is a sentence for the player. */
+  failure: string;
   /** A call was rejected. `reason` is a sentence for the player. */
   rejected: { readonly name: string; readonly reason: string };
 }
@@ -89,6 +91,8 @@ export interface Room<View = any, Lobby = any> {
   /** "connecting" until the guest has joined and the first state has arrived. */
   readonly phase: "connecting" | "lobby" | "playing" | "over";
   readonly match: number;
+  /** Whether the rules have stopped the ticks and timers, such as for a pause menu. */
+  readonly is_clock_stopped: boolean;
   /** What `Game.view` returns for this guest, or null before the first match. */
   readonly view: View | null;
   readonly lobby: Lobby | null;

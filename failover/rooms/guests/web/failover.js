@@ -66,6 +66,7 @@ class Room {
   missing = [];
   phase = "connecting";
   match = 0;
+  is_clock_stopped = false;
   view = null;
   lobby = null;
   result = null;
@@ -119,7 +120,8 @@ class Room {
   timeLeft(name) {
     const timer = this.#timers.find((each) => name === undefined || each.name === name);
     const elapsed = Math.min(performance.now() - this.#timersAt, POLL_TIMEOUT_MS) / 1000;
-    return timer ? Math.max(0, timer.seconds - (this.status === "paused" ? 0 : elapsed)) : null;
+    const isStopped = this.status === "paused" || this.is_clock_stopped;
+    return timer ? Math.max(0, timer.seconds - (isStopped ? 0 : elapsed)) : null;
   }
 
   on(type, listener) {
@@ -351,7 +353,8 @@ class Room {
     }
   }
 
-  #update({ revision, timers, is_paused: isPaused, missing, state, basis, event, events = [], has_missed_events }) {
+  #update({ revision, timers, is_paused: isPaused, missing, state, basis, ...news }) {
+    const { event, events = [], failures = [], has_missed_events } = news;
     [this.#revision, this.#timers, this.#timersAt] = [revision, timers, performance.now()];
     const status = this.status === "left" ? "left" : isPaused ? "paused" : "connected";
     if (state) {
@@ -368,6 +371,7 @@ class Room {
       this.#change({ ...properties, status, missing });
       if (hasMissed) this.#emit("missed");
       for (const value of events) this.#emit("event", value);
+      for (const message of failures) this.#emit("failure", message);
     } else if (status !== this.status || String(missing) !== String(this.missing)) this.#change({ status, missing });
   }
 

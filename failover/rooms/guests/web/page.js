@@ -83,6 +83,7 @@ function tick() {
   if (room.status === "reconnecting") parts.push("Reconnecting…");
   if (isOffline && performance.now() - offlineSince > HINT_AFTER_MS) parts.push(HINT);
   if (room.status === "paused") parts.push(`Paused. Waiting for ${room.missing.join(", ") || "another computer"}.`);
+  if (room.status === "connected" && room.is_clock_stopped) parts.push("The game is paused.");
   setText(ui.banner, parts.join(" "));
 }
 
@@ -262,6 +263,7 @@ ui.leave.onclick = () => askFirst("Leave the game? You will lose your place.", "
 room.on("change", update);
 room.on("event", log);
 room.on("missed", () => log("Some events were missed."));
+room.on("failure", (message) => showReply(message, "rejected"));
 room.on("rejected", ({ reason }) => showReply(reason, "rejected"));
 setInterval(tick, 250);
 update();

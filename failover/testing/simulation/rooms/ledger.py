@@ -60,6 +60,8 @@ class AuditedMachine(RoomMachine):
         if part is not None and part.is_move and reply != NOT_APPLIED:
             change = parse_change_untrusted(bytes(earlier_parts[: part.offset]) + part.data)
             self._world.run_checker(self._record, change, before, context)
+        if self.room.inputs != before.inputs:
+            self._confirm(f"the input in {_entry_name(context)}", context)
         return reply
 
     def snapshot(self) -> Iterator[bytes]:
@@ -85,17 +87,24 @@ class AuditedMachine(RoomMachine):
             if last_call is None or last_call.call_id != move or self.room.revision == before.revision:
                 return  # the move was not run
         else:
-            move = f"log entry {context.index} of generation {context.epoch.generation.hex()[:6]}"
+            move = _entry_name(context)
         if count_accepted(change):
-            self.moves.add(move)
-            self._ledger.confirmed.add(move)
-            self._ledger.generations[context.epoch.generation].add(move)
+            self._confirm(move, context)
+
+    def _confirm(self, move: str, context: Context) -> None:
+        self.moves.add(move)
+        self._ledger.confirmed.add(move)
+        self._ledger.generations[context.epoch.generation].add(move)
 
     def _check_retry(self, move: str, before: RoomState, time: float) -> None:
         self._world.happened["guest's retry applied"] += 1
-        is_timer_due = any(each.deadline <= time for each in before.timers)
+        is_timer_due = any(each.deadline <= before.clock.read(time) for each in before.timers)
         if self.room.revision != before.revision and not is_timer_due:
             raise Violation(f"{move} changed the room twice")
+
+
+def _entry_name(context: Context) -> str:
+    return f"log entry {context.index} of generation {context.epoch.generation.hex()[:6]}"
 
 
 def _hash(chunks: list[bytes]) -> bytes:

@@ -1,0 +1,103 @@
+"""Schedules a game's `@tick` methods.
+
+The schedule is not replicated. A tick exists only as the change that it has caused, so a new host simply continues
+from the committed state, and has no missed ticks to make up.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+from failover.rooms.host.draft import Draft
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.schema import Schema
+
+CATCH_UP_MAX = 4
+"""How many overdue ticks a host runs in addition to the current one. It drops any others."""
+MIGRATION_S = 0.05
+"""A new host shortens the wait for its first tick by this much, because the players have already been waiting."""
+FAILING_S = 1.0
+"""The players are told once every tick has failed for this long."""
+ROUNDING_S = 1e-7
+"""A tick is due this much early, so that `LocalRoom.advance(1 / rate)` always runs exactly one."""
+
+
+@dataclass
+class _Loop:
+    """The schedule of one method in one match, on the game's clock."""
+
+    name: str
+    dt: float
+    origin: float
+    count: int = 0
+    """How many ticks have been run or dropped. Adding up `dt` instead would accumulate rounding errors."""
+    failures: int = 0
+    """How many ticks in a row have failed."""
+    has_read_time: bool = False
+
+    @property
+    def deadline(self) -> float:
+        return self.origin + (self.count + 1) * self.dt
+
+
+class Ticker:
+    """Runs the ticks for one period as host."""
+
+    def __init__(self, schema: Schema) -> None:
+        self._rates = schema.tick_rates
+        self._loops: list[_Loop] = []
+        self._stage: int | None = None
+
+    def follow(self, room: RoomState) -> None:
+        """Start or end the loops if a match has started or ended. Call this with each new state."""
+        if room.stage == self._stage:
+            return
+        head_start_s = MIGRATION_S if self._stage is None else 0.0
+        self._stage = room.stage
+        self._loops = []
+        if room.phase == "playing":
+            now = room.clock.read(room.time)
+            for name, rate in self._rates.items():
+                dt = 1 / rate
+                self._loops.append(_Loop(name, dt, origin=now - min(dt, head_start_s)))
+
+    @property
+    def watches_time(self) -> bool:
+        """Whether a tick may be waiting for a value of `ctx.time`, which a new host must then not set back."""
+        return any(each.has_read_time for each in self._loops)
+
+    def next_call(self, room: RoomState, after: float = -math.inf) -> float:
+        """Return the cluster time at which the next tick or timer is due, or infinity."""
+        deadlines = [each.deadline for each in self._loops]
+        deadlines += [each.deadline for each in room.timers[:1]]
+        times = map(room.clock.cluster_time_of, deadlines)
+        return min((each for each in times if each > after), default=math.inf)
+
+    def is_due(self, room: RoomState, reading: float) -> bool:
+        """Return whether a tick is due at a reading of the game's clock."""
+        is_running = room.phase == "playing" and not room.clock.is_stopped
+        return is_running and any(each.deadline <= reading + ROUNDING_S for each in self._loops)
+
+    def run_next(self, draft: Draft) -> None:
+        """Run one tick, if any is due."""
+        if not self.is_due(draft.room, draft.time):
+            return
+        loop = min(self._loops, key=lambda each: each.deadline)
+        overdue = int((draft.time - loop.deadline) / loop.dt)
+        if overdue > CATCH_UP_MAX:
+            loop.count += overdue - CATCH_UP_MAX
+            draft.pace.on_behind(loop.name)
+        loop.count += 1
+        has_succeeded = draft.call_tick(loop.name, loop.dt)
+        if (
+            draft.pace.elapsed_s() > (CATCH_UP_MAX + 1) * loop.dt
+        ):  # a long call stops the clock, which hides the lag
+            draft.pace.on_behind(loop.name)
+        if has_succeeded:
+            loop.failures = 0
+            loop.has_read_time = draft.has_read_time
+            return
+        loop.failures += 1
+        if loop.failures == max(2, round(FAILING_S / loop.dt)):
+            draft.announce_failure(loop.name)

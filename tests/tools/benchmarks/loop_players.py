@@ -1,0 +1,233 @@
+"""The players of the `loop` benchmark: the same model and frame loop, on a room or on a plain UDP server.
+
+In both cases, the first player's process also runs the server, and a background thread does the networking.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import pickle
+import random
+import struct
+import sys
+import threading
+import time
+from collections.abc import Mapping
+from concurrent.futures import Future
+from typing import Any
+
+import trio
+
+from failover import NetSettings, Settings
+from failover.net.addresses import Address
+from failover.net.diagnostics.faulty_transport import FaultyTransport
+from failover.net.sockets import UdpTransport
+from failover.raft.effects import Write
+from failover.rooms import Game, GameContext, create_room, join_room, tick
+from failover.storage.sqlite import SqliteStorage
+from tests.support.waiting import wait_for
+from tests.system.support.parentage import die_with_parent
+
+PLAYERS = 3
+BALLS = 100
+RATE = 60
+FRAME_S = 1 / 59.5
+"""The frames drift against the ticks, as on a real display. Otherwise, their initial phase would decide a run."""
+FRAGMENT_SIZE = 1400
+FRAGMENT = struct.Struct("!IBB")
+"""The tick, the fragment's number and the number of fragments. As with IP, losing one loses the whole state."""
+INPUT = struct.Struct("!BI")
+
+
+class Ball:
+    def __init__(self) -> None:
+        self.x = random.uniform(0, 800)
+        self.y = random.uniform(0, 600)
+        self.dx = random.uniform(-200, 200)
+        self.dy = random.uniform(-200, 200)
+
+    def update(self, dt: float) -> None:
+        self.x += self.dx * dt
+        self.y += self.dy * dt
+        if not 0 < self.x < 800:
+            self.dx = -self.dx
+        if not 0 < self.y < 600:
+            self.dy = -self.dy
+
+
+class World:
+    def __init__(self) -> None:
+        self.ticks = 0
+        self.inputs = dict.fromkeys(range(PLAYERS), 0)
+        self.balls = [Ball() for _ in range(BALLS)]
+
+    def update(self, inputs: Mapping[int, int], dt: float) -> None:
+        self.ticks += 1
+        self.inputs.update(inputs)
+        for ball in self.balls:
+            ball.update(dt)
+
+
+class Bounce(Game[World]):
+    id = "org.failover.benchmark.loop"
+    min_players = PLAYERS
+    state_types = (World, Ball)
+
+    def setup(self, ctx: GameContext) -> World:
+        return World()
+
+    @tick(RATE)
+    def update(self, world: World, ctx: GameContext, dt: float) -> None:
+        world.update(ctx.live, dt)
+
+
+class RoomPlayer:
+    """Plays through the library."""
+
+    def __init__(self, seat: int, ticket: str, net: NetSettings) -> None:
+        options: dict[str, Any] = {"name": f"Player {seat}", "bind": "127.0.0.1", "settings": Settings(net=net)}
+        self._room = join_room(Bounce, ticket, **options) if ticket else create_room(Bounce, **options)
+        self._room.ready()
+        self.ticket = self._room.ticket
+
+    def is_settled(self) -> bool:
+        return self.frame(0) is not None and self._room.failures_survived > 0
+
+    def frame(self, value: int) -> World | None:
+        self._room.publish(value)
+        self._room.poll()
+        return self._room.view
+
+
+class PlainPlayer:
+    """Sends its input to a server, which sends the pickled world to everyone after each tick."""
+
+    def __init__(self, seat: int, ticket: str, net: NetSettings) -> None:
+        self._seat = seat
+        self._latest = b""
+        self._inputs: dict[int, int] = {}
+        self._clients: set[Address] = set()
+        port: Future[int] = Future()
+        threading.Thread(target=trio.run, args=(self._run, net, port), daemon=True).start()
+        own_port = port.result()
+        self.ticket = ticket or str(own_port)
+        self._server = Address("127.0.0.1", int(self.ticket))
+
+    def is_settled(self) -> bool:
+        return self.frame(0) is not None
+
+    def frame(self, value: int) -> World | None:
+        if self._seat == 0:
+            self._inputs[0] = value
+        else:
+            self._token.run_sync_soon(self._transport.send, INPUT.pack(self._seat, value), self._server)
+        return pickle.loads(self._latest) if self._latest else None  # from this benchmark's server
+
+    async def _run(self, net: NetSettings, port: Future[int]) -> None:
+        self._token = trio.lowlevel.current_trio_token()
+        self._transport = FaultyTransport(UdpTransport("127.0.0.1"), net.faults, time.monotonic)
+        port.set_result(self._transport.local_addresses[0].port)
+        async with trio.open_nursery() as nursery:
+            if self._seat == 0:
+                nursery.start_soon(self._serve)
+                nursery.start_soon(self._receive_inputs)
+            else:
+                nursery.start_soon(self._receive_states)
+
+    async def _serve(self) -> None:
+        world = World()
+        began = trio.current_time()
+        while True:
+            await trio.sleep_until(began + world.ticks / RATE)
+            world.update(self._inputs, 1 / RATE)
+            data = self._latest = pickle.dumps(world)
+            fragments = [data[at : at + FRAGMENT_SIZE] for at in range(0, len(data), FRAGMENT_SIZE)]
+            for client in self._clients:
+                for number, fragment in enumerate(fragments):
+                    self._transport.send(FRAGMENT.pack(world.ticks, number, len(fragments)) + fragment, client)
+
+    async def _receive_inputs(self) -> None:
+        while True:
+            data, sender = await self._receive()
+            seat, value = INPUT.unpack(data)
+            self._inputs[seat] = value
+            self._clients.add(sender)
+
+    async def _receive_states(self) -> None:
+        current = 0
+        fragments: dict[int, bytes] = {}
+        while True:
+            data, _ = await self._receive()
+            ticks, number, count = FRAGMENT.unpack_from(data)
+            if ticks != current:  # the emulated links do not reorder
+                current = ticks
+                fragments = {}
+            fragments[number] = data[FRAGMENT.size :]
+            if len(fragments) == count:
+                self._latest = b"".join(fragments.values())
+
+    async def _receive(self) -> tuple[bytes, Address]:
+        while (datagram := self._transport.receive_nowait()) is None:
+            await self._transport.wait_readable()
+        return datagram
+
+
+def play(player: RoomPlayer | PlainPlayer, seat: int, duration_s: float) -> dict[str, Any]:
+    """Run the frame loop. The input is the frame's number, so the view shows how many frames it took."""
+    began = time.monotonic()
+    cpu_began = time.process_time()
+    ticks: list[int] = []
+    latencies: list[int] = []
+    changed_at = began
+    standstill_s = 0.0
+    for frame in range(1, round(duration_s / FRAME_S) + 1):
+        time.sleep(max(0.0, began + frame * FRAME_S - time.monotonic()))
+        world = player.frame(frame)
+        assert world is not None
+        now = time.monotonic()
+        standstill_s = max(standstill_s, now - changed_at)
+        if ticks[-1:] != [world.ticks]:
+            ticks.append(world.ticks)
+            changed_at = now
+        latencies += [frame - sent for sent in range(len(latencies) + 1, world.inputs[seat] + 1)]
+    assert ticks == sorted(ticks), "a tick was undone"
+    took_s = time.monotonic() - began
+    return {
+        "states_per_s": len(ticks) / took_s,
+        "ticks_per_s": (ticks[-1] - ticks[0] + 1) / took_s,
+        "latency_frames": latencies,
+        "standstill_s": standstill_s,
+        "cpu": (time.process_time() - cpu_began) / took_s,
+    }
+
+
+def _slow_down_disk(sync_s: float) -> None:
+    write = SqliteStorage.write
+
+    def write_slowly(self: SqliteStorage, batch: tuple[Write, ...]) -> None:
+        write(self, batch)
+        time.sleep(sync_s)
+
+    SqliteStorage.write = write_slowly  # type: ignore[method-assign]
+
+
+def _run(*, is_plain: bool, seat: int, folder: str, ticket: str, link: str, seed: int, sync_s: float) -> None:
+    os.environ["FAILOVER_ROOMS"] = folder
+    if sync_s:
+        _slow_down_disk(sync_s)
+    kind = PlainPlayer if is_plain else RoomPlayer
+    player = kind(seat, ticket, NetSettings.emulating(link, seed=seed))
+    print(json.dumps({"number": 0, "ticket": player.ticket}), flush=True)
+    for request in map(json.loads, sys.stdin):
+        answer = {"number": request["number"]}
+        if request["do"] == "settle":
+            wait_for(player.is_settled, "a running match")
+        else:
+            answer |= play(player, seat, request["duration_s"])
+        print(json.dumps(answer), flush=True)
+
+
+if __name__ == "__main__":
+    die_with_parent()
+    _run(**json.loads(sys.argv[1]))
