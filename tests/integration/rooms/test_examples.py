@@ -17,8 +17,8 @@ def chess_game(require):
 
 
 @pytest.fixture(scope="module")
-def coins():
-    return load_rules("coins")
+def bumpers():
+    return load_rules("bumpers")
 
 
 def test_chess_survives_simulated_faults(chess_game):
@@ -38,15 +38,13 @@ def test_chess_survives_simulated_faults(chess_game):
     assert simulate(chess_game, play=move, lobby=choose, check=check, seeds=range(1), seconds=20).runs == 1
 
 
-def test_coins_survives_simulated_faults(coins):
+def test_bumpers_survives_simulated_faults(bumpers):
     def move(room, rng):
-        if room.seat is not None:
-            number, coin = rng.choice(list(room.view.coins.items()))
-            room.publish(coin.position)
-            room.send(coins.Coins.take, number)
+        room.publish((rng.randint(-1, 1), rng.randint(-1, 1)))
+        room.send(bumpers.Bumpers.dash)
+        room.send(bumpers.Bumpers.pause, rng.random() < 0.3)
 
-    def check(state):
-        assert len(state.coins) == coins.COINS
-        assert sum(state.scores.values()) <= 5 * (state.dropped - coins.COINS)
+    def check(world):
+        assert all(0 < ball.position.x < bumpers.model.WIDTH for ball in world.balls)
 
-    assert simulate(coins.Coins, play=move, check=check, seeds=range(1), seconds=20).runs == 1
+    assert simulate(bumpers.Bumpers, play=move, check=check, seeds=range(1), seconds=10).runs == 1

@@ -14,7 +14,6 @@ import pytest
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 from tests.system.processes.support.example_runner import Terminals
-from tests.system.support.ports import free_ports
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
@@ -190,27 +189,10 @@ def test_the_guide_prints_what_it_shows(tutorial, program, output, monkeypatch):
     assert run(tutorial, "-W", "error", "-c", program) == output
 
 
-def test_the_ported_game_behaves_like_the_original(terminals):
-    server, client, ported = map(terminals, blocks("docs/rooms/porting.md"))
-    (port,) = map(str, free_ports(1))
-    server.start(port)
-    wait_for(lambda: _is_listening(server.running[0].pid), "the server to listen")
-    client.start(port)
-    client.type(0, "hold")
-    client.expect(0, "'turn': 1")
-    client.type(0, "roll")
-    client.expect(0, "It is not your turn")
-
-    ported.gather("Ada", "Ben")
-    ported.expect(0, "'turn': 0")
-    ported.type(0, "hold")
-    ported.expect(1, "'turn': 1")
-    ported.type(0, "roll")
-    ported.expect(0, "It is not your turn")
-
-
-def _is_listening(pid: int) -> bool:
-    return any(each.status == psutil.CONN_LISTEN for each in psutil.Process(pid).net_connections())
+def test_the_porting_guide_quotes_the_example():
+    """`test_bumpers.py` plays it."""
+    for block, name in zip(blocks("docs/rooms/porting.md"), ("socket_server", "rules", "window"), strict=True):
+        assert block in (EXAMPLES / "bumpers" / f"{name}.py").read_text(encoding="utf-8")
 
 
 def test_the_card_game_finishes_and_has_a_rematch_after_its_host_is_killed(
@@ -404,3 +386,46 @@ def test_the_names_in_a_room_survive_a_host_with_the_released_library(terminals,
     game.start("Ben", "2", code)
     assert ask(2, "room.send(Cards.wait).result() or room.view.hand") == hand
     assert ask(2, "room.time_left(Cards.deliver, rules['Heal'](9)) is not None") == "True"
+
+
+ALARM = """
+import sys
+from failover.rooms import Game, create_room, join_room, move, timer
+
+class Alarm(Game[list[float]]):
+    id = "org.example.alarm"
+
+    def setup(self, ctx):
+        ctx.start_timer(self.fail, 0)
+        return [float(each) for each in range(2000)]
+
+    @timer
+    def fail(self, state, ctx):
+        raise ValueError
+
+    @move
+    def scatter(self, state, ctx):
+        state[::3] = [each + 0.5 for each in state[::3]]
+        ctx.emit("scattered")
+
+name, *code = sys.argv[1:]
+with (join_room if code else create_room)(Alarm, *code, name=name, bind="127.0.0.1") as room:
+    print("Room code:", room.ticket)
+    for line in sys.stdin:
+        (room.start() if line == "start\\n" else room.send(Alarm.scatter)).result()
+        print("=", sum(room.view), *(type(each).__name__ for each in room.poll()))
+"""
+
+
+@pytest.mark.parametrize("release", ["454c94c2"])
+def test_a_released_member_skips_the_report_of_a_failed_timer_and_applies_fine_deltas(terminals, start_old):
+    game = terminals(ALARM)
+    start_old(game, "Ben", game.gather("Ada"))
+    game.expect(1, "Room code")
+    game.type(0, "start")
+    game.type(0, "scatter")
+    game.expect(0, "RulesFailed")
+    game.expect(0, "GameEvent", anywhere=True)
+    game.type(1, "scatter")
+    shown = game.expect(1, "= (.*)")[1].split()
+    assert (shown[0], shown.count("GameEvent"), shown.count("EventsMissed")) == ("1999667.0", 2, 0)

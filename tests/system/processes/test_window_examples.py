@@ -6,9 +6,7 @@ Set SCREENSHOTS to a folder to get a picture of each screen. Otherwise the windo
 from __future__ import annotations
 
 import importlib.util
-import math
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -24,7 +22,6 @@ pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 EXAMPLES = ROOT / "docs" / "examples"
 SCREENSHOTS = os.environ.get("SCREENSHOTS")
-GOLD = [245, 196, 66]
 
 
 @pytest.fixture
@@ -151,68 +148,3 @@ def test_chess_names_the_package_that_it_needs():
         check=False,
     )
     assert (done.returncode, done.stderr) == (1, "This example needs python-chess: pip install chess\n")
-
-
-def score(window: ExampleWindow, name: str) -> int:
-    return int(window.shows(rf"{name}: \d+").text.split()[-1])
-
-
-def collect_a_coin(window: ExampleWindow) -> None:
-    """Steer toward the nearest coin with the arrow keys, until the player's score rises."""
-    before, held = score(window, window.name), set()
-
-    def hold(keys: set[str]) -> None:
-        for action, names in (("keyup", held - keys), ("keydown", keys - held)):
-            if names:
-                window.display.run("xdotool", action, *names)
-        held.clear()
-        held.update(keys)
-
-    def steer() -> bool:
-        name = window.shows("You")
-        x, y = name.x, name.y + 28
-        coins = [(item.x - x, item.y - y) for item in window.items if item.text is None and item.color == GOLD]
-        right, down = min(coins, key=lambda offset: math.hypot(*offset), default=(0, 0))
-        distances = {"Right": right, "Left": -right, "Down": down, "Up": -down}
-        hold({key for key, distance in distances.items() if distance > 12})
-        return score(window, window.name) > before
-
-    window.activate()
-    window.wait(steer, "a higher score")
-    hold(set())
-
-
-def sees_in_place(watcher: ExampleWindow, player: ExampleWindow) -> None:
-    def is_in_place() -> bool:
-        return math.dist(watcher.shows(player.name)[1:3], player.shows("You")[1:3]) < 2
-
-    watcher.wait(is_in_place, f"{player.name}'s position")
-
-
-def test_coins_takes_a_late_joiner_and_continues_when_the_host_is_killed(open_window, observer, tmp_path):
-    coins = shutil.copytree(EXAMPLES / "coins", tmp_path / "coins")
-    rules = (coins / "rules.py").read_text(encoding="utf-8")  # no round may end on a busy computer
-    (coins / "rules.py").write_text(rules.replace("SECONDS = 45", "SECONDS = 3600"), encoding="utf-8")
-    ada = open_window(coins, "Ada")
-    code = ada.room_code()
-    ben = open_window(coins, "Ben", code)
-    sees_in_place(ada, ben)
-    ben.keys("space")
-    ada.shows(r".*\(1 of 2\).")
-    photograph(ada, "coins-lobby")
-    ada.keys("space")
-    ben.shows(r"Round 1: \d+ s")
-    cyn = open_window(coins, "Cyn", code)
-    collect_a_coin(ben)
-    photograph(ben, "coins-round")
-    sees_in_place(cyn, ben)
-
-    assert observer.wait_for_host().name == "Ada"
-    before = score(ben, "Ben")
-    ada.kill()
-    cyn.wait(lambda: not cyn.labels("Ada"), "Ada to vanish")
-    collect_a_coin(cyn)
-    sees_in_place(ben, cyn)
-    ben.wait(lambda: score(ben, "Cyn") == score(cyn, "Cyn"), "Cyn's score")
-    assert score(cyn, "Ben") >= before > 0
-    assert cyn.close() == 0

@@ -136,11 +136,12 @@ def test_pyright_accepts_the_examples_and_catches_the_same_mistakes(tmp_path, re
         "guess.py": python_blocks("README.md")[0],
         "bids.py": f"{rules}\n{additions}",
         "play.py": loop,
-        "model.py": model,
-        "ships.py": ships,
+        "ships/model.py": model,
+        "ships/ships.py": ships,
         "cards/mistakes.py": ROOM_MISTAKES,
         "pyrightconfig.json": json.dumps({"extraPaths": [str(ROOT / "failover" / "sidecar" / "clients")]}),
     }
+    (tmp_path / "ships").mkdir()
     for name, text in files.items():
         (tmp_path / name).write_text(text, encoding="utf-8")
     command = [sys.executable, "-m", "pyright", "--outputjson", "--pythonpath", sys.executable]

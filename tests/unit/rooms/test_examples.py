@@ -23,8 +23,8 @@ def room(chess_game):
 
 
 @pytest.fixture(scope="module")
-def coins():
-    return load_rules("coins")
+def bumpers():
+    return load_rules("bumpers")
 
 
 def play(room, chess_game, moves: str) -> None:
@@ -132,24 +132,23 @@ def test_a_rematch_swaps_the_colors_and_the_score_follows_a_player_to_another_se
     assert (room.state.white, points(room)) == (1, [2, 0])
 
 
-def test_a_coin_goes_to_the_first_claim_and_is_replaced(coins):
-    room = LocalRoom(coins.Coins, ["Ada", "Ben"])
-    coin = room.state.coins[3]
-    room.send(1, coins.Coins.take, 3)
-    room.send(0, coins.Coins.take, 3)
-    assert room.state.scores == {0: 0, 1: coin.value}
-    assert len(room.state.coins) == coins.COINS
-    assert emitted(room, 0) == [coins.Pickup(1, coin)]
-
-
-def test_a_late_joiner_can_win_the_round_and_the_next_round_starts_from_zero(coins):
-    room = LocalRoom(coins.Coins, ["Ada"])
-    room.advance(coins.ROUND_SECONDS - 1)
+def test_a_car_stops_when_its_player_disconnects(bumpers):
+    room = LocalRoom(bumpers.Bumpers, ["Ada"])
+    room.state.balls.clear()
     room.join("Ben")
-    value = room.state.coins[0].value
-    room.send(1, coins.Coins.take, 0)
-    room.advance(1)
-    assert room.result == f"Ben wins with {value}!"
-    room.start()
-    room.advance(coins.ROUND_SECONDS)
-    assert room.result == "A tie at 0!"
+    room.publish(1, (-1, 0))
+    room.advance(0.2)
+    room.send(1, bumpers.Bumpers.dash)
+    assert room.state.cars[1].velocity.x == -bumpers.model.DASH_SPEED
+    room.disconnect(1)
+    room.advance(2)
+    assert room.state.cars[1].velocity.length() < 1
+
+
+def test_the_tenth_goal_wins(bumpers):
+    room = LocalRoom(bumpers.Bumpers, ["Ada"])
+    room.state.scores = [9, 9]
+    room.state.balls[0].position.update(30, 250)
+    room.state.balls[0].velocity.update(-300, 0)
+    room.advance(0.2)
+    assert (room.result, room.state.scores) == ("Orange", [9, 10])

@@ -1,4 +1,4 @@
-"""Runs a pyglet example, and prints the labels and circles in its window as a line of JSON when they change.
+"""Runs a pyglet example, and prints the labels in its window as a line of JSON when they change.
 
 python probed_window.py WINDOW_PY ARGUMENTS...
 """
@@ -11,7 +11,6 @@ import weakref
 from pathlib import Path
 
 import pyglet
-from pyglet.shapes import Circle
 from pyglet.text import Label
 
 script = Path(sys.argv[1])
@@ -36,14 +35,13 @@ def track(kind):
 def print_items(_):
     for window in pyglet.app.windows:
         shown = [each for each in alive if each.batch is window.batch and each.visible]
-        items = [[getattr(each, "text", None), each.x, window.height - each.y, each.color[:3]] for each in shown]
+        items = [[each.text, each.x, window.height - each.y] for each in shown]
         if items != printed:
             printed[:] = items
             print(json.dumps(items), flush=True)
 
 
 track(Label)
-track(Circle)
 pyglet.clock.schedule_interval(print_items, 0.05)
 if "LP_NO_RAST" in os.environ:  # the window is blank, so draw just often enough to exercise the code
     pyglet.app.run = lambda _, run=pyglet.app.run: run(1)

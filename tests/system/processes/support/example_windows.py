@@ -20,12 +20,11 @@ PROBED_WINDOW = Path(__file__).parents[1] / "programs" / "probed_window.py"
 
 
 class Item(NamedTuple):
-    """A label, or a circle if `text` is None. The y axis points down, as in X11."""
+    """A label. The y axis points down, as in X11."""
 
-    text: str | None
+    text: str
     x: float
     y: float
-    color: list[int]
 
 
 class ExampleWindow(Window):

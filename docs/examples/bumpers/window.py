@@ -1,0 +1,78 @@
+"""Bumpers after the port. Every player runs this program, which replaces socket_client.py.
+
+python window.py Ada          creates a room
+python window.py Ben CODE     joins a room, or returns to it
+"""
+
+import sys
+
+import drawing
+import pygame
+from model import World
+from rules import Bumpers
+
+from failover import FailoverError
+from failover.rooms import Room, StateChanged, create_room, join_room
+
+
+def play(room: Room[World], screen: pygame.Surface) -> None:
+    clock = pygame.time.Clock()
+    notice = ""
+    while True:
+        for event in pygame.event.get():
+            if event.type == pygame.QUIT:
+                return
+            if event.type == pygame.KEYDOWN:
+                on_key(room, event.key)
+        room.publish(drawing.held_direction())
+        for room_event in room.poll():
+            if not isinstance(room_event, StateChanged):
+                notice = str(room_event)
+        status = f"Room {room.code}    Host: {room.host_name[:12] or 'none'}"
+        drawing.draw(screen, room.view, room.seat, status=status, banner=banner(room), notice=notice)
+        clock.tick(60)
+
+
+def on_key(room: Room[World], key: int) -> None:
+    if key == pygame.K_c and room.is_paused:
+        room.continue_alone()
+    elif key == pygame.K_j and room.is_split:
+        room.rejoin()
+    elif key == pygame.K_RETURN and room.phase != "playing":
+        room.ready()
+    elif key == pygame.K_SPACE and room.phase == "playing":
+        room.send(Bumpers.dash)
+    elif key == pygame.K_p and room.phase == "playing":
+        room.send(Bumpers.pause, not room.is_clock_stopped)
+
+
+def banner(room: Room[World]) -> str:
+    if room.is_closed:
+        return "The room is closed."
+    if room.is_split:
+        return "The game has split. Press J to join the other side" + (
+            ", or C to go on." if room.is_paused else "."
+        )
+    if room.is_paused:
+        return "Waiting for the others. Press C to continue alone."
+    if room.phase == "playing":
+        return "Paused. Press P to continue." if room.is_clock_stopped else ""
+    ready = [player.is_ready for player in room.lineup]
+    prompt = f"Press Enter when ready ({sum(ready)} of {len(ready)}). P pauses the match."
+    return f"{room.result} wins! {prompt}" if room.result else prompt
+
+
+def main(name: str, code: str = "") -> None:
+    try:
+        room = join_room(Bumpers, code, name=name) if code else create_room(Bumpers, name=name)
+    except FailoverError as error:
+        sys.exit(f"Cannot enter the room: {error}")
+    with room:
+        print("Room code:", room.code)
+        play(room, drawing.open_window(name))
+
+
+if __name__ == "__main__":
+    if len(sys.argv) not in (2, 3):
+        sys.exit(__doc__)
+    main(*sys.argv[1:])

@@ -1,0 +1,37 @@
+"""Runs a window of the Bumpers example, and describes its latest frame for each line of the standard input."""
+
+import json
+import os
+import runpy
+import sys
+import threading
+from pathlib import Path
+
+del sys.argv[0]
+sys.path.insert(0, str(Path(sys.argv[0]).parent))
+import drawing  # noqa: E402
+import model  # noqa: E402
+
+model.WINNING_SCORE = 10_000  # no match may end on a busy computer
+draw = drawing.draw
+latest = {}
+has_drawn = threading.Event()
+
+
+def draw_and_record(screen, world, me, **texts):
+    draw(screen, world, me, **texts)
+    balls = [list(each.position) for each in world.balls] if world else []
+    cars = {each.name: [each.position.x, each.steering.x] for each in world.cars.values()} if world else {}
+    latest.update(texts, balls=balls, cars=cars)
+    has_drawn.set()
+
+
+def answer():
+    has_drawn.wait()
+    while os.read(0, 1):  # a buffered read would hold a lock when the program exits
+        print("Frame:", json.dumps(latest), flush=True)
+
+
+drawing.draw = draw_and_record
+threading.Thread(target=answer, daemon=True).start()
+runpy.run_path(sys.argv[0], run_name="__main__")

@@ -1,0 +1,104 @@
+"""Plays both versions of the porting guide's game in real windows. Set SCREENSHOTS to a folder to get pictures."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.support.waiting import wait_for
+from tests.system.processes.support.example_runner import Terminals
+from tests.system.support.ports import free_ports
+from tests.system.ui.support.screen import Display, Window, missing
+from tests.unit.rooms.support.examples import EXAMPLES
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
+
+
+class Player(Window):
+    def __init__(self, display, programs, script, name, *arguments):
+        self.programs = programs
+        self.number = len(programs.running)
+        programs.start(str(EXAMPLES / "bumpers" / script), name, *arguments)
+        super().__init__(display, programs.running[self.number], Path(), name)
+
+    @property
+    def id(self):
+        search = ("xdotool", "search", "--onlyvisible", "--pid", str(self.process.pid))
+        return wait_for(lambda: self.display.run(*search).strip(), f"{self.name}'s window")
+
+    def shown(self, key):
+        self.programs.type(self.number, "")
+        return json.loads(self.programs.expect(self.number, "Frame: (.*)")[1])[key]
+
+    def wait(self, key, condition):
+        wait_for(lambda: condition(self.shown(key)), lambda: f"a change of {self.name}'s {key}: {self.shown(key)}")
+
+    def sees_motion(self):
+        for _ in range(3):
+            self.wait("balls", self.shown("balls").__ne__)
+
+    def drive(self, watcher):
+        """Hold a key until another player sees the car at the right wall, and then release it."""
+        self.wait("cars", lambda cars: self.name in cars)
+        watcher.wait("cars", lambda cars: self.name in cars)
+        self.activate()
+        self.display.run("xdotool", "keydown", "Right")
+        watcher.wait("cars", lambda cars: cars[self.name][0] > 750 and cars[self.name][1] == 1)
+        self.display.run("xdotool", "keyup", "Right")
+        watcher.wait("cars", lambda cars: cars[self.name][1] == 0)
+
+    def photograph(self, name):
+        if folder := os.environ.get("SCREENSHOTS"):
+            self.screenshot(Path(folder) / f"bumpers-{name}.png")
+
+
+@pytest.fixture
+def start(require, monkeypatch):
+    require(not missing(), f"needs {', '.join(missing())}")
+    display = Display()
+    monkeypatch.setenv("DISPLAY", display.name)
+    monkeypatch.setenv("SDL_FRAMEBUFFER_ACCELERATION", "0")  # software OpenGL would only be slower
+    programs = Terminals(Path(__file__).parent / "programs" / "probed_bumpers.py")
+    yield lambda *arguments: Player(display, programs, *arguments)
+    programs.close()
+    display.close()
+
+
+def test_the_original_is_playable(start):
+    (port,) = map(str, free_ports(1))
+    start("socket_server.py", port)
+    ada = start("socket_client.py", "Ada", port)
+    ada.drive(start("socket_client.py", "Ben", port))
+    ada.sees_motion()
+
+
+def test_the_balls_keep_flying_when_the_host_is_killed_and_wait_after_a_resume(start, observer):
+    ada = start("window.py", "Ada")
+    code = ada.shown("status").split()[1]
+    ben = start("window.py", "Ben", code)
+    ben.keys("Return")
+    ada.wait("banner", lambda text: "1 of 2" in text)
+    ada.photograph("lobby")
+    ada.keys("Return")
+    ben.sees_motion()
+    cyn = start("window.py", "Cyn", code)
+    cyn.wait("status", lambda text: text.endswith("Host: Ada"))
+
+    assert observer.wait_for_host().name == "Ada"
+    ada.process.kill()
+    cyn.wait("status", lambda text: text.endswith(("Host: Ben", "Host: Cyn")))
+    cyn.sees_motion()
+    cyn.photograph("match")
+    cyn.drive(ben)
+
+    for player in (ben, cyn):
+        assert player.close() == 0
+    ben = start("window.py", "Ben", code)
+    cyn = start("window.py", "Cyn", code)
+    for player in (ben, cyn):
+        player.wait("banner", lambda text: "Press P" in text)
+    assert ben.shown("balls") == cyn.shown("balls") != []
+    ben.photograph("resumed")
+    ben.keys("p")
+    cyn.sees_motion()
