@@ -23,6 +23,7 @@ NOTE_LAST_MOVE = "last move"
 """The index of the last play in the snapshot that this member took last."""
 NOTE_TERMS = "terms"
 """Where the latest terms end in that snapshot. The first item is the snapshot's own last entry."""
+OWN_TERMS_MAX = 64
 LOG_ENDS_MAX = 32
 
 

@@ -15,14 +15,13 @@ from collections.abc import Collection, Sequence
 
 from failover.ids import LogEnd, LogIndex, MemberId, immutable
 from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
+from failover.node.bootstrap.history_notes import OWN_TERMS_MAX
 from failover.node.recovery.generations import Generations
 from failover.node.runtime.context import NodeContext
 from failover.raft.core import Core, LogReader
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.state.log_records import Ancestor, TermEnd
-
-OWN_TERMS_MAX = 64
 
 
 @immutable

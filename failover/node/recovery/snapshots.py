@@ -24,12 +24,11 @@ import trio
 
 from failover.errors import MalformedBytes, StorageFailed
 from failover.ids import LogIndex, MemberId, Term, immutable, short
-from failover.node.bootstrap.history_notes import store_last_move, store_terms
+from failover.node.bootstrap.history_notes import OWN_TERMS_MAX, store_last_move, store_terms
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import SnapshotMeta
-from failover.raft.log import COMPACTED_TERMS_MAX
 from failover.raft.messages import InstallSnapshot
 from failover.state.machine_calls import ChunkTimer
 from failover.storage.contract import SnapshotWriter, Storage
@@ -281,7 +280,7 @@ class Snapshots:
             log.debug("taking a snapshot at entry %d", index)
             note = partial(store_last_move, self._storage, meta, self._replica.last_move_index)
             self._loop.engine.writer.run(note, lambda _: None)
-            terms = self._loop.engine.with_core(lambda core, _: core.log.last_terms(COMPACTED_TERMS_MAX))
+            terms = self._loop.engine.with_core(lambda core, _: core.log.last_terms(OWN_TERMS_MAX))
             self._loop.engine.writer.run(partial(store_terms, self._storage, meta, terms), lambda _: None)
             self._nursery.start_soon(self._collect, meta, self.watch.timed(chunks))
 
