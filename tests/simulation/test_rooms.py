@@ -181,9 +181,9 @@ class Audit:
         self.runs[referee] = now, commands, self._calls
         return room, answer
 
-    def _call(self, original, caller, room, time, name, player, *arguments):
+    def _call(self, original, caller, room, time, name, player, *arguments, **options):
         self._started = []
-        room, value = original(caller, room, time, name, player, *arguments)
+        room, value = original(caller, room, time, name, player, *arguments, **options)
         self._calls.append((name, player and player.id, time, self._started, room.phase))
         return room, value
 

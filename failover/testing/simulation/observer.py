@@ -21,6 +21,7 @@ from failover.events import (
     MemberLeft,
     QuorumLost,
     QuorumRegained,
+    Rejoined,
     StateDiverged,
     StopHost,
     Stopped,
@@ -363,6 +364,8 @@ def _details(event: Event) -> str:
             return ": too few members are reachable, so the game pauses"
         case QuorumRegained():
             return ": the game continues"
+        case Rejoined():  # without its temporary paths, which differ in a replay
+            return f": {event.kept_entries} moves were given up"
         case BecomeHost() | Stopped():
             return ""
     return str(event).removeprefix(type(event).__name__)
