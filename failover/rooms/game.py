@@ -188,7 +188,7 @@ class GameContext(Protocol[Lobby]):
         """The room's clock, in seconds. Store this instead of `time.time()`.
 
         It stops while the room is paused or saved, after `stop_clock`, and during any call of your rules that
-        takes more than a quarter of a second.
+        takes more than a quarter of a second. A tick must also take more than five of its periods.
         """
         ...
 

@@ -29,7 +29,7 @@ from failover.rooms.host.draft import Pace
 from failover.rooms.host.guest_presence import GuestPresence
 from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.referee import LiveSource, Referee
-from failover.rooms.host.stalls import off_the_clock
+from failover.rooms.host.stalls import STALL_S, off_the_clock
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import Answer
@@ -232,7 +232,10 @@ class Proposer:
             batch_s=min(max(BATCH_SHARE * idle_s, BATCH_MIN_S), BATCH_MAX_S),
             on_behind=self._log.on_behind,
         )
-        with off_the_clock(self._host) as now:
+        stall_s = STALL_S
+        if ticker is not None:
+            stall_s = max(stall_s, ticker.slack_s(self._room, self._host.time))
+        with off_the_clock(self._host, stall_s) as now:
             random = RoomRandom(self._host.epoch, next(self._draws), now)
             result = self._referee.run(self._room, command, sender, now, random, pace, ticker)
         self._served_at[sender] = trio.current_time()

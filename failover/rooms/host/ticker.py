@@ -18,7 +18,7 @@ CATCH_UP_MAX = 4
 MIGRATION_S = 0.05
 """A new host shortens the wait for its first tick by this much, because the players have already been waiting."""
 FAILING_S = 1.0
-"""The players are told once every tick has failed for this long."""
+"""`RulesFailed` is emitted once every tick has failed for this long."""
 ROUNDING_S = 1e-7
 """A tick is due this much early, so that `LocalRoom.advance(1 / rate)` always runs exactly one."""
 
@@ -39,6 +39,11 @@ class _Loop:
     @property
     def deadline(self) -> float:
         return self.origin + (self.count + 1) * self.dt
+
+    @property
+    def slack_s(self) -> float:
+        """How long one tick can take without any later ones being dropped."""
+        return (CATCH_UP_MAX + 1) * self.dt
 
 
 class Ticker:
@@ -79,20 +84,25 @@ class Ticker:
         is_running = room.phase == "playing" and not room.clock.is_stopped
         return is_running and any(each.deadline <= reading + ROUNDING_S for each in self._loops)
 
+    def slack_s(self, room: RoomState, cluster_time: float) -> float:
+        """Return how long the tick that is due may take before it counts as a stall, or 0 if none is due."""
+        if not self.is_due(room, room.clock.read(cluster_time)):
+            return 0.0
+        return self._next_loop().slack_s
+
     def run_next(self, draft: Draft) -> None:
         """Run one tick, if any is due."""
         if not self.is_due(draft.room, draft.time):
             return
-        loop = min(self._loops, key=lambda each: each.deadline)
+        loop = self._next_loop()
         overdue = int((draft.time - loop.deadline) / loop.dt)
         if overdue > CATCH_UP_MAX:
             loop.count += overdue - CATCH_UP_MAX
             draft.pace.on_behind(loop.name)
         loop.count += 1
         has_succeeded = draft.call_tick(loop.name, loop.dt)
-        if (
-            draft.pace.elapsed_s() > (CATCH_UP_MAX + 1) * loop.dt
-        ):  # a long call stops the clock, which hides the lag
+        # Such a long call is taken off the clock, so the next tick would not appear to be overdue.
+        if draft.pace.elapsed_s() > loop.slack_s:
             draft.pace.on_behind(loop.name)
         if has_succeeded:
             loop.failures = 0
@@ -101,3 +111,6 @@ class Ticker:
         loop.failures += 1
         if loop.failures == max(2, round(FAILING_S / loop.dt)):
             draft.announce_failure(loop.name)
+
+    def _next_loop(self) -> _Loop:
+        return min(self._loops, key=lambda each: each.deadline)

@@ -132,6 +132,18 @@ async def test_a_slow_loop_serves_moves_and_warns_once(party, caplog, base):
     assert f"skipped some calls of Slow.{name}" in warning
 
 
+async def test_a_long_tick_that_fits_its_period_keeps_its_rate(party):
+    class Economy(Runner):
+        @tick(2)
+        def update(self, track, ctx, dt):
+            track.ticks += 1
+            compute_for(0.3)
+
+    (ada,) = await party.match(Economy, ["Ada"])
+    await trio.sleep(10)
+    assert await ada.room.send(Economy.count) == pytest.approx(20, abs=1)
+
+
 async def test_a_host_that_was_stalled_catches_up_by_a_few_ticks(party):
     (ada,) = await party.match(Runner, ["Ada"])
     before = await ada.room.send(Runner.count)
