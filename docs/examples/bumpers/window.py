@@ -49,10 +49,10 @@ def on_key(room: Room[World], key: int) -> None:
 def banner(room: Room[World]) -> str:
     if room.is_closed:
         return "The room is closed."
+    if room.is_split and room.is_paused:
+        return "The game has split. Press J to join the other side, or C to continue."
     if room.is_split:
-        return "The game has split. Press J to join the other side" + (
-            ", or C to go on." if room.is_paused else "."
-        )
+        return "The game has split. Press J to join the other side."
     if room.is_paused:
         return "Waiting for the others. Press C to continue alone."
     if room.phase == "playing":

@@ -76,7 +76,8 @@ class Host(Generic[View]):
         """Continue `time` from its latest reading, as if no time had passed since then.
 
         Call this right after code that has blocked the host, so that the delay does not use up a player's turn.
-        Proposing a command also counts as a reading, so the clock still never decreases.
+        Proposing a command also counts as a reading, so the times in the log never decrease. Another thread that
+        reads `time` during this call can get a value from before the correction.
         """
         self._session.discard_time(self._session.context.loop.clock())
 

@@ -31,7 +31,7 @@ LAG_MAX_S = 0.5
 
 @dataclass(frozen=True)
 class Pace:
-    """Tells a command how the host is keeping up. The defaults describe an infinitely fast host."""
+    """The time limits of one command. The defaults describe an infinitely fast host."""
 
     elapsed_s: Callable[[], float] = lambda: 0.0
     """Returns for how long the command has been running."""

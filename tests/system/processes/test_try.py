@@ -231,7 +231,7 @@ with create_room(Count, name="Me") as room:
 def test_a_breakpoint_in_the_rules_does_not_move_the_host(start):
     game = start(DEBUGGED, "game.py")
     game.expect(r"1 Ada \| \(Pdb\)")
-    game.type("1 !import time; time.sleep(3)")
+    game.type("1 !import time; time.sleep(3)")  # outlasts BLOCKED_MAX_S
     game.type("1 continue")
     game.expect("inspected by Ada")
     assert "cannot host or respond" not in game.output

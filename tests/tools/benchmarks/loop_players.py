@@ -209,7 +209,7 @@ def _slow_down_disk(sync_s: float) -> None:
         write(self, batch)
         time.sleep(sync_s)
 
-    SqliteStorage.write = write_slowly  # type: ignore[method-assign]
+    SqliteStorage.write = write_slowly  # type: ignore[method-assign]  # a room opens its own storage
 
 
 def _run(*, is_plain: bool, seat: int, folder: str, ticket: str, link: str, seed: int, sync_s: float) -> None:

@@ -9,8 +9,8 @@ from pathlib import Path
 
 del sys.argv[0]
 sys.path.insert(0, str(Path(sys.argv[0]).parent))
-import drawing  # noqa: E402
-import model  # noqa: E402
+import drawing  # noqa: E402  # needs the path above
+import model  # noqa: E402  # needs the path above
 
 model.WINNING_SCORE = 10_000  # no match may end on a busy computer
 draw = drawing.draw
