@@ -6,10 +6,11 @@ from contextlib import ExitStack
 
 import pytest
 
-from failover.rooms import create_room
+from failover.rooms import create_room, timer
 from tests.support.waiting import wait_for
 from tests.system.browser.support.phone_games import Eights, Words
 from tests.system.browser.support.phones import Phone
+from tests.unit.rooms.support.loops import Runner
 
 pytestmark = pytest.mark.xdist_group("browser")  # one browser for all of these tests
 
@@ -190,3 +191,20 @@ def test_a_pause_and_a_lost_connection_each_show_a_banner(phone, open_room):
     phone.browser.until_text("#banner", "Reconnecting")
     phone.browser.run("const now = performance.now.bind(performance); performance.now = () => now() + 60_000")
     phone.browser.until_text("#banner", "same Wi-Fi")
+
+
+def test_a_phone_pauses_a_loop_and_shows_a_failed_timer(phone, open_room):
+    class Broken(Runner):
+        guests = True
+
+        @timer
+        def ring(self, track, ctx):
+            raise KeyError
+
+    room = open_room(Broken)
+    start(phone, room)
+    room.send(Broken.set_alarm, 0).result()
+    phone.until_shown("Broken.ring failed")
+    phone.tap("Pause")
+    phone.until_shown("The game is paused.")
+    until(room, lambda: room.is_clock_stopped)
