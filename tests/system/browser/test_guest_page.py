@@ -204,7 +204,7 @@ def test_a_phone_pauses_a_loop_and_shows_a_failed_timer(phone, open_room):
     room = open_room(Broken)
     start(phone, room)
     room.send(Broken.set_alarm, 0).result()
-    phone.until_shown("Broken.ring failed")
+    phone.browser.until_text("#log", "Broken.ring failed")
     phone.tap("Pause")
     phone.until_shown("The game is paused.")
     until(room, lambda: room.is_clock_stopped)

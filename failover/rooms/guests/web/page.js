@@ -263,7 +263,10 @@ ui.leave.onclick = () => askFirst("Leave the game? You will lose your place.", "
 room.on("change", update);
 room.on("event", log);
 room.on("missed", () => log("Some events were missed."));
-room.on("failure", (message) => showReply(message, "rejected"));
+room.on("failure", (message) => {
+  showReply(message, "rejected");
+  log(message); // the next tap replaces the reply
+});
 room.on("rejected", ({ reason }) => showReply(reason, "rejected"));
 setInterval(tick, 250);
 update();
