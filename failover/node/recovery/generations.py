@@ -41,7 +41,17 @@ from failover.node.requests.client import RequestClient
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
-from failover.state.log_records import RECORDS, TERMS_MAX, Ancestor, Caller, NewGeneration, TermEnd
+from failover.state.deduplication import KeyStatus
+from failover.state.log_records import (
+    RECORDS,
+    TERMS_MAX,
+    Ancestor,
+    Caller,
+    IdempotencyKey,
+    KeyedCommand,
+    NewGeneration,
+    TermEnd,
+)
 
 log = logging.getLogger("failover")
 
@@ -148,11 +158,9 @@ class Generations:
         return self._engine.with_core(self._loss)
 
     def _loss(self, core: Core, now: float) -> Loss:
-        log, is_new = core.log, self._replica.client_sessions.is_new
+        log = core.log
         others = log.membership.members - {self._context.me} if log.membership is not None else frozenset()
-        records = self._replica.kinds.records_of(log.between(core.applied_index, log.last_index))
-        kept = {_key(caller) for record in records if (caller := getattr(record, "caller", None))}
-        unseen = self._requests.unseen(lambda caller: is_new(caller) and _key(caller) not in kept)
+        unseen = self._count_missing_requests(core)
         status = core.status(now)
         committed = max(log.last_index, status.leader_commit_index)
         # Logs are compared as in an election: a longer log can still be the older one.
@@ -164,6 +172,21 @@ class Generations:
         ahead = tuple(each.member for each in logs_ahead)
         return Loss(log.last_index, committed, unseen, tuple(sorted(others)), ahead, logs_ahead)
 
+    def _count_missing_requests(self, core: Core) -> int:
+        replica = self._replica
+        records = list(replica.kinds.records_of(core.log.between(core.applied_index, core.log.last_index)))
+        callers = {_key(caller) for record in records if (caller := getattr(record, "caller", None))}
+        keys = {(each.caller.member, each.mark.key) for each in records if isinstance(each, KeyedCommand)}
+
+        def is_missing(caller: Caller, key: bytes | None) -> bool:
+            if key is None:
+                return replica.client_sessions.is_new(caller) and _key(caller) not in callers
+            # A retry is answered from the original's entry, which has another request number.
+            status = replica.idempotency_table.status(caller.member, IdempotencyKey(key, b""))
+            return status is KeyStatus.NEW and (caller.member, key) not in keys
+
+        return self._requests.unseen(is_missing)
+
     def begin(self, *, accept_loss: bool, give_up: Sequence[LogEnd] = ()) -> Loss:
         """Start a new generation (branch of the cluster's history) with this member as the only voter.
 
@@ -173,6 +196,7 @@ class Generations:
         if give_up:
             self._given_up = (*self._given_up, *give_up)
             self._store(NOTE_GIVEN_UP, self._given_up)
+        self._requests.forget_confirmed()  # any that were lost must not count against the next recovery
         self._divergence.clear()
         self._directory.sync()
         log.warning(

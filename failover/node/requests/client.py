@@ -84,8 +84,8 @@ class RequestClient:
         self._slots = trio.Semaphore(OUTSTANDING_MAX)
         self._request_ended = trio.Event()
         """An event that wakes waiting tasks whenever a request finishes. It is then replaced with a new event."""
-        self._confirmed: deque[int] = deque(maxlen=WINDOW)
-        """The request numbers of the most recent requests that a host reported as applied."""
+        self._confirmed: deque[tuple[int, bytes | None]] = deque(maxlen=WINDOW)
+        """The number and the idempotency key of the most recent requests that a host reported as applied."""
         self._closed = False
         self._keys = itertools.count(1)
 
@@ -171,7 +171,7 @@ class RequestClient:
         if pending is None or answer.session != self._session or sender not in pending.asked:
             return
         if answer.verdict == Verdict.APPLIED:
-            self._confirmed.append(answer.number)
+            self._confirmed.append((answer.number, pending.key))
             self._resolve(pending, answer.body)
         elif answer.term < pending.asked_term:
             # Ignore a refusal from an old host. The request has since been sent to a newer host, which may have
@@ -205,13 +205,17 @@ class RequestClient:
         if caller.session == self._session and pending is not None:
             self._resolve(pending, reply)
 
-    def unseen(self, is_new: Callable[[Caller], bool]) -> int:
+    def unseen(self, is_new: Callable[[Caller, bytes | None], bool]) -> int:
         """Count this member's requests that a host reported as applied, but that this member's log lacks.
 
-        The `is_new` callback identifies such requests. It returns True if this member has neither applied the
-        request nor stored it in the log.
+        The `is_new` callback identifies such requests, given the caller and the idempotency key. It returns True
+        if this member has neither applied the request nor stored it in the log.
         """
-        return sum(is_new(Caller(self._me, self._session, number, 0)) for number in self._confirmed)
+        return sum(is_new(Caller(self._me, self._session, number, 0), key) for number, key in self._confirmed)
+
+    def forget_confirmed(self) -> None:
+        """Leave the requests that have been confirmed so far out of `unseen`."""
+        self._confirmed.clear()
 
     def close(self) -> None:
         """Fail all pending requests, and refuse new ones."""

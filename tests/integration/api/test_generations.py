@@ -245,7 +245,7 @@ async def test_a_confirmed_request_missing_from_the_local_log_counts_as_a_loss()
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
         host, other = await pair(world, MemoryStorage(), MemoryStorage())
-        other.member._parts.requests._confirmed.append(1_000)
+        other.member._parts.requests._confirmed.append((1_000, None))
         world.air.cut.add(host.address)
         await lost(other)
         assert other.member.loss().own_requests == 1
