@@ -100,6 +100,7 @@ from failover.node.hosting.server_runner import ServeHung, ServeReturned
 from failover.node.hosting.watchdog_command import freeze_support
 from failover.node.membership.presence import MemberPresence
 from failover.node.recovery.generations import Loss
+from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.recovery.reopening import run_member
 from failover.node.requests.host_session import Request
 from failover.node.requests.unreliable import Unreliable
@@ -203,6 +204,7 @@ __all__ = [
     "NetSettings",
     "NotAdmitted",
     "NotHost",
+    "OutageWatch",
     "OutcomeUnknown",
     "Overloaded",
     "PortInUse",

@@ -42,6 +42,7 @@ from failover.node.hosting.server_runner import Serve
 from failover.node.membership.presence import MemberPresence
 from failover.node.node import Node
 from failover.node.recovery.generations import Loss
+from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.event_queue import EventQueue, EventReader
 from failover.node.runtime.fitness import Fitness
@@ -497,6 +498,24 @@ class Member(Generic[View]):
                 await self._lifecycle.changed.park()
                 self._lifecycle.check_open()
         return loss
+
+    def watch_outages(self, *, continue_after_s: float | None = None) -> OutageWatch:
+        """Start watching this computer's own connection, so that a game can explain a pause, or end it.
+
+        Call this right after opening the member, and again after each rejoin. A repeated call changes the delay.
+
+        Args:
+            continue_after_s: If only one other member was connected, and it has been unresponsive for this many
+                seconds, continue alone, unless this computer may be the cause. **This can fork the game.** It
+                must be at least 3. See `failover.rooms.Game.continue_after_s` for the conditions.
+
+        Raises:
+            UsageError: The delay is out of range, or was given for a member of a `Group`.
+            Closed: This member is closed.
+        """
+        self._lifecycle.check_open()
+        self._parts.outages._start(continue_after_s)
+        return self._parts.outages
 
     def rejoin(self, generation: Generation) -> None:
         """Abandon this member's branch of the cluster's history, and join another branch instead.

@@ -7,6 +7,7 @@ import re
 import socket
 import sys
 from contextlib import suppress
+from dataclasses import dataclass
 from enum import IntEnum, auto
 from functools import lru_cache
 from typing import Any
@@ -26,6 +27,8 @@ _VIRTUAL_NAME = re.compile(
 )
 _VIRTUALBOX_IP = "192.168.56.1"  # Windows may call this adapter just "Ethernet 2"
 _MACOS_HOTSPOT_IP = "192.168.2.1"  # Internet Sharing uses the same interface names as virtual machines
+
+IpInterface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
 
 class _Link(IntEnum):
@@ -94,7 +97,7 @@ def lan_ips() -> list[str]:
 
 
 def _classify(name: str, entry: Any, *, is_routed: bool) -> _Link:
-    ip = ipaddress.IPv4Address(entry.address)
+    ip = ipaddress.ip_address(entry.address)
     if ip.is_loopback:
         return _Link.LOOPBACK
     if entry.ptp or entry.netmask == "255.255.255.255" or _TUNNEL_NAME.search(name):
@@ -104,6 +107,67 @@ def _classify(name: str, entry: Any, *, is_routed: bool) -> _Link:
     if is_virtual and not is_routed and entry.address != _MACOS_HOTSPOT_IP:
         return _Link.VIRTUAL
     return _Link.LINK_LOCAL if ip.is_link_local else _Link.LAN
+
+
+@dataclass(frozen=True)
+class Networks:
+    """The addresses through which this computer can reach other computers, each with its interface's name."""
+
+    direct: frozenset[tuple[str, IpInterface]] = frozenset()
+    tunnels: frozenset[tuple[str, IpInterface]] = frozenset()
+
+    @property
+    def addresses(self) -> frozenset[tuple[str, IpInterface]]:
+        """The addresses of both kinds."""
+        return self.direct | self.tunnels
+
+    @property
+    def has_lan(self) -> bool:
+        """Whether any interface other than a tunnel is connected."""
+        return bool(self.direct)
+
+    def is_local(self, ip: str) -> bool:
+        """Return whether an address is known to be reachable without the internet."""
+        target = ipaddress.ip_address(ip)
+        is_on_link = any(target in own.network for _, own in self.direct)
+        is_own = target.is_loopback or any(target == own.ip for _, own in self.tunnels)
+        return is_on_link or is_own or (target.is_private and not self.tunnels)
+
+
+def list_networks(is_uncached: bool = False) -> Networks | None:
+    """Return this computer's networks, or None if the system does not list them right now.
+
+    Without Wi-Fi, Linux and Windows report the interface as down, and macOS removes its addresses. The sources are
+    in docs/reference/platforms.md.
+    """
+    if is_uncached:
+        _cached_listing.cache_clear()
+    try:
+        addresses = _active_addresses()
+    except (OSError, RuntimeError, psutil.Error):
+        return None
+    routed = routed_ips([socket.AF_INET, socket.AF_INET6])
+    direct = set()
+    tunnels = set()
+    for name, entry in addresses:
+        if (own := _usable_address(entry)) is None:
+            continue
+        link = _classify(name, entry, is_routed=entry.address in routed)
+        if link is _Link.TUNNEL:
+            tunnels.add((name, own))
+        elif link in (_Link.LAN, _Link.LINK_LOCAL):
+            direct.add((name, own))
+    return Networks(frozenset(direct), frozenset(tunnels))
+
+
+def _usable_address(entry: Any) -> IpInterface | None:
+    with suppress(ValueError):  # the netmask is not a prefix
+        if entry.family == socket.AF_INET and not ipaddress.IPv4Address(entry.address).is_unspecified:
+            return ipaddress.IPv4Interface((entry.address, entry.netmask or 32))
+    if entry.family == socket.AF_INET6:
+        own = ipaddress.IPv6Interface((entry.address.partition("%")[0], 64))  # Windows reports no netmask
+        return None if own.ip.is_link_local else own
+    return None
 
 
 def ipv4_networks(bind: str) -> list[tuple[str, str | None]]:

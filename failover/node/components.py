@@ -34,6 +34,7 @@ from failover.node.membership.presence import Presence
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.recovery.generations import Generations
+from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.recovery.snapshots import Snapshots
 from failover.node.requests.client import RequestClient
 from failover.node.requests.reads import ReadBarriers
@@ -157,6 +158,7 @@ class Components:
             context, self.requests, self.directory, self.divergence, is_group=startup.is_group
         )
         self.meetings = GenerationMeetings(context, self.directory, self.generations)
+        self.outages = OutageWatch(context, self.presence, self.generations, self.own_address.list_networks)
 
         # Components for running the server function and handling host migration.
         self.host_changes = HostChanges(context, self.directory.info)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 
@@ -47,8 +47,8 @@ class GameEvent:
 class EventsMissed:
     """This player may have missed some `GameEvent`s at this point. The view is complete and up to date.
 
-    This follows `Room.rejoin`, a lost connection during which the room emitted more than 1,024 events or 256 kB,
-    or a backlog of more than 4,096 events or 4 MB that the program has not polled.
+    This follows a return to a game that continued alone, a lost connection during which the room emitted more than
+    1,024 events or 256 kB, or a backlog of more than 4,096 events or 4 MB that the program has not polled.
     """
 
     def __str__(self) -> str:
@@ -132,10 +132,19 @@ class Paused:
     """
 
     missing: tuple[str, ...]
-    """The names of the players that the room is waiting for. The event is repeated if they change."""
+    """The names of the players that the room is waiting for. The event is repeated if any field changes."""
+    is_offline: bool = field(default=False, compare=False)
+    """Whether this computer has lost its own network. The others may then be playing without it."""
+    continue_after_s: float | None = field(default=None, compare=False)
+    """`Game.continue_after_s` if this computer will end the pause by itself, or else None."""
 
     def __str__(self) -> str:
-        return f"The game is paused: waiting for {', '.join(self.missing) or 'the other players'} to reconnect."
+        if self.is_offline:
+            return "The game is paused: this computer is offline. Check its Wi-Fi or network cable."
+        names = ", ".join(self.missing) or "the other players"
+        if self.continue_after_s is not None:
+            return f"The game is paused: waiting for {names}. Play continues within {self.continue_after_s:g} s."
+        return f"The game is paused: waiting for {names} to reconnect."
 
 
 @dataclass(frozen=True)
@@ -150,8 +159,8 @@ class Resumed:
 class Split:
     """Other players have their own copy of this game, and neither side can join the other without losing moves.
 
-    This can follow `Room.continue_alone`, and either copy may be paused. The copies are never merged. Let the
-    player keep this copy, or call `Room.rejoin` to give it up.
+    This can follow `Room.continue_alone` or `Game.continue_after_s`, and either copy may be paused. The copies are
+    never merged. Let the player keep this copy, or call `Room.rejoin` to give it up.
     """
 
     others: tuple[str, ...]

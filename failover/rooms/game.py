@@ -421,6 +421,15 @@ class Game(Generic[State]):
     """Whether a player can take a free seat during a match; see `on_join`."""
     stop_clock_on_resume: ClassVar[bool] = False
     """Whether a saved match resumes with its clock stopped. A move must then call `ctx.start_clock`."""
+    continue_after_s: ClassVar[float | None] = None
+    """How long one of two computers waits for the other before it continues alone, such as 5. The minimum is 3.
+
+    A computer continues only if its own connection has stayed up: the same link and address, and a responding
+    relay if the other was reached over the internet. One that was offline, asleep or frozen, has lost two peers at
+    once, or has just resumed a saved room, waits for `Room.continue_alone`, as all do with the default of None.
+
+    If only the path between two healthy computers fails, both continue, so handle `Split`.
+    """
     state_types: ClassVar[Sequence[object] | None] = None
     """The modules, packages and classes of which the state consists, such as `[model, pygame.sprite]`.
 

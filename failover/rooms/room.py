@@ -13,7 +13,7 @@ from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
 from failover import UsageError
-from failover.rooms.events import RoomClosed, RoomEvent
+from failover.rooms.events import Paused, RoomClosed, RoomEvent
 from failover.rooms.game import (
     NO_SEAT,
     Arguments,
@@ -64,6 +64,8 @@ class Room(Generic[View, Lobby, Live]):
 
     def poll(self, timeout: float = 0.0) -> list[RoomEvent]:
         """Update the room's properties, and return the events since the last call.
+
+        While a program has not polled for two seconds, the room also prints pauses and splits on standard error.
 
         Args:
             timeout: If there are no events, wait up to this many seconds for one.
@@ -200,6 +202,11 @@ class Room(Generic[View, Lobby, Live]):
         return self._link.connectivity.paused is not None
 
     @property
+    def pause(self) -> Paused | None:
+        """The event that describes the current pause, or None. Draw `str(room.pause)` to show the reason."""
+        return self._link.connectivity.paused
+
+    @property
     def is_clock_stopped(self) -> bool:
         """Whether the rules have stopped the ticks and timers; see `GameContext.stop_clock`."""
         return self._frame.room.clock.is_stopped
@@ -222,8 +229,8 @@ class Room(Generic[View, Lobby, Live]):
         internet. Its last two groups are the code for the local network.
 
         The code stays valid when the host changes. It is replaced after a kick, a day or 64 uses, but earlier
-        codes still reopen a player's saved room. It is empty while the room is connecting. If this computer cannot
-        offer short codes, the value is the ticket.
+        codes still reopen a player's saved room. While a resumed room is paused, this is its last code. If this
+        computer cannot offer short codes, the value is the ticket.
         """
         return self._link.invitation.code_or_ticket
 
@@ -258,7 +265,7 @@ class Room(Generic[View, Lobby, Live]):
         """Where `code` works, as far as this computer can tell. Show it next to the code.
 
         It is "internet" while this computer is connected to the room's relay, and otherwise "lan". It is "nowhere"
-        while the room has no code or is closed. `ReachChanged` reports why the relay is unavailable.
+        while the room is connecting or closed. `ReachChanged` reports why the relay is unavailable.
         """
         return "nowhere" if self._link.notifier.is_closed else self._link.invitation.reach
 
@@ -426,8 +433,15 @@ class Room(Generic[View, Lobby, Live]):
         self, name: str, command: commands.Command, load: Callable[[object], object] = lambda _: None
     ) -> Reply[Any]:
         reply: Reply[Any] = Reply(self._refresh)
-        self._link.outbox.send(Call(name, command, reply, load, self._reader.run))
+        self._link.outbox.send(Call(name, command, reply, load, self._shown_run()))
         return reply
+
+    def _shown_run(self) -> int:
+        """Return `Call.run`. A program that neither polls nor reads the view cannot be showing an old copy."""
+        latest = self._link.publisher.latest
+        if latest is None or self._link.notifier.polls or self._frame.was_read:
+            return self._reader.run
+        return latest.run
 
     def _spawn(self, name: str, task: MemberTask) -> Reply[None]:
         reply: Reply[None] = Reply(self._refresh)

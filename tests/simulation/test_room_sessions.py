@@ -1,5 +1,8 @@
 """`simulate` runs real sessions and phones, and finds the bugs that are planted in them."""
 
+import itertools
+from dataclasses import replace
+
 import pytest
 
 from failover import UsageError
@@ -10,7 +13,7 @@ from failover.rooms.session.session import Session, SessionState
 from failover.testing import FaultKind, Faults, Violation, simulate
 from tests.simulation.support.taps import Taps
 from tests.support.tiers import long
-from tests.unit.rooms.support.games import Diary
+from tests.unit.rooms.support.games import Diary, OpenDiary
 
 MORE_SEEDS = [range(start, start + 25) for start in range(100, 300, 25)]
 PARTITIONS = Faults(every_s=4.0, kinds=frozenset({FaultKind.PARTITION, FaultKind.HEAL}))
@@ -28,6 +31,33 @@ def test_guests_lose_and_repeat_no_move(seeds):
 @pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
 def test_players_who_continue_alone_lose_no_move_without_consent(seeds):
     assert simulate(Taps, guests=2, splits=True, seeds=seeds).counts["Rejoined"] > 0
+
+
+class Impatient(OpenDiary):
+    continue_after_s = 3
+
+
+def simulate_outages(seed):
+    """Run one seed, and return how many computers continued alone without being asked to."""
+    numbers, lines = itertools.count(), []
+
+    def play(room, rng):
+        room.send(Diary.write, f"move {next(numbers)}")
+
+    def check(journal):
+        moves = [line for line in journal.lines if ": move" in line]
+        assert len(moves) == len(set(moves))
+
+    faults = replace(Faults.draw(seed), every_s=(1.0, 4.0, 10.0)[seed % 3])
+    members = 3 if seed % 4 == 3 else 2
+    options = {"play": play, "check": check, "faults": faults, "members": members, "trace": lines.append}
+    report = simulate(Impatient, splits=True, seeds=[seed], seconds=40, **options)
+    return max(0, report.counts["GenerationBegan"] - sum("calls continue_alone" in line for line in lines))
+
+
+@pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
+def test_computers_that_continue_by_themselves_lose_and_repeat_no_move(seeds):
+    assert sum(map(simulate_outages, seeds)) > 0
 
 
 @pytest.mark.parametrize("splits", [False, True])

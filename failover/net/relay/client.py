@@ -151,6 +151,11 @@ class RelayClient:
         if not self.send(Operation.FORWARD, mailbox, datagram, now):
             self._counters["server: not registered"] += 1
 
+    def probe(self, now: float) -> float:
+        """Ping the relay as often as if it were in use, and return the seconds since its last datagram."""
+        self._used_at = now
+        return now - self._received_at
+
     def prepare_last(self, datagram: bytes, mailbox: bytes) -> tuple[list[bytes], Address] | None:
         """Return what to send, and where, to forward a datagram after this process has ended."""
         return None if self._session is None else (self._session.seal_last(mailbox, datagram), self._server)

@@ -12,13 +12,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from ipaddress import ip_interface
 from typing import TYPE_CHECKING, NoReturn
 
 import trio
 
 from failover.errors import FailoverError
 from failover.logs import player_logger
-from failover.net.addresses import ADDRESSES_MAX, Address
+from failover.net.addresses import ADDRESSES_MAX, Address, ip_of
+from failover.net.interfaces import Networks, list_networks
+from failover.net.named_transport import NamedTransport
 from failover.net.rate_limit import TokenBucket
 from failover.net.sockets import Transport, UdpTransport
 from failover.node.bootstrap.startup import StartupState
@@ -138,6 +141,19 @@ class OwnAddress:
             self._observed_public_address = (outside, now)
         elif now - self._observed_public_address[1] >= PUBLIC_ADDRESS_STABLE_S:
             self._public_address = outside
+
+    async def list_networks(self, is_uncached: bool) -> Networks | None:
+        """Return the networks on which this member's connections depend, or None if they are unknown."""
+        transport = self._transport
+        if isinstance(transport, UdpTransport) and not ip_of(transport.address).is_loopback:
+            return await trio.to_thread.run_sync(list_networks, is_uncached, abandon_on_cancel=True)
+        ips = [ip_of(each) for each in transport.local_addresses]
+        if not isinstance(transport, UdpTransport):
+            ips = [each for each in ips if not each.is_loopback]
+        addresses = frozenset(("", ip_interface(each)) for each in ips)
+        if isinstance(transport, NamedTransport):  # its addresses look private, but may lead anywhere
+            return Networks(tunnels=addresses)
+        return Networks(direct=addresses)
 
     def _on_mapping_change(self) -> None:
         self._advertise()

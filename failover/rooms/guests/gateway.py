@@ -232,7 +232,21 @@ class Gateway:
             "timers": report.timers(room, self._link.publisher.room_time()),
             "is_paused": bool(paused),
             "missing": paused.missing if paused else (),
+            "interruption": self._interruption(),
         }
+
+    def _interruption(self) -> str:
+        """Return a sentence about the pause or the split, which only a player at a computer can end."""
+        connectivity = self._link.connectivity
+        computer = f"{self._link.name}'s computer"
+        if connectivity.split:
+            others = ", ".join(each.name for each in connectivity.split)
+            return f"The game has split: {others} continued separately. Choose on {computer} which game to keep."
+        if connectivity.paused is None:
+            return ""
+        if connectivity.paused.is_offline:
+            return f"The game is paused: {computer} is offline."
+        return str(connectivity.paused)
 
     def _outcome(self, reply: bytes) -> dict[str, Any]:
         name, outcome = answers.parse_guest_answer_untrusted(reply)

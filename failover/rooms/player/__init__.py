@@ -5,6 +5,7 @@
     transitions.py    the events between two states
     frame.py          what a player reads from a room
     notifier.py       queues events, and wakes waiting tasks and threads
+    printer.py        prints the pauses and splits that the program does not read
     requests.py       sends one command to the host
     outbox.py         sends the player's calls in order
     pacing.py         evens out the arrival of a loop's states

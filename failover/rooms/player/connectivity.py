@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from dataclasses import astuple
 from typing import NoReturn
 
 import trio
 
 import failover
-from failover import Generation, GenerationMet, Member
+from failover import Generation, GenerationMet, Member, OutageWatch
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
 
-MISSING_POLL_S = 0.5
+PAUSE_POLL_S = 0.25
+ENDING_S = 2.0
 
 
 class Connectivity:
     """A room can be paused and split at once. Any thread may read the public attributes."""
 
-    def __init__(self, notifier: Notifier) -> None:
+    def __init__(self, notifier: Notifier, continue_after_s: float | None) -> None:
         self._notifier = notifier
+        self._continue_after_s = continue_after_s
+        self._outages: OutageWatch | None = None
+        """The watch of the member that is running, if any."""
         self.host_name = ""
         """The name of the latest host."""
         self.paused: Paused | None = None
@@ -40,6 +46,8 @@ class Connectivity:
             self._notifier.notify(MoveRejected("rejoin", reason))
         self._given_up = None
         self._is_out_of_sync = False
+        with suppress(failover.Closed):  # it may already have stopped in order to rejoin
+            self._outages = member.watch_outages(continue_after_s=self._continue_after_s)
 
     def on_event(self, member: Member[RoomView], event: failover.Event) -> None:
         """Handle one of the member's events."""
@@ -63,6 +71,7 @@ class Connectivity:
                     split.append(event)
                 self._set_split(split)
             case failover.Stopped():
+                self._outages = None
                 self._set_split([])
 
     def on_slow_rejoin(self) -> None:
@@ -76,35 +85,53 @@ class Connectivity:
         member.rejoin(generation)
         self._given_up = own
 
-    async def report_missing(self, member: Member[RoomView]) -> NoReturn:
-        """Repeat `Paused` whenever the missing players change.
+    async def keep_pause_current(self, member: Member[RoomView]) -> NoReturn:
+        """Repeat `Paused` whenever the reason or the missing players change.
 
         Presence events cannot drive this. A resumed member may emit none until a host lets it apply its log.
         """
+        changed_s = 0.0
         while True:
-            await trio.sleep(MISSING_POLL_S)
-            if self.paused and (missing := member.missing_voters):
-                self._pause(missing)
+            await trio.sleep(PAUSE_POLL_S)
+            if self.paused is None or not member.missing_voters:
+                changed_s = 0.0
+                continue
+            paused = self._describe(member.missing_voters)
+            # A pause that is just ending looks like a plain wait for a moment, which is not worth a message.
+            may_be_ending = _is_plain_wait(paused) and not _is_plain_wait(self.paused)
+            changed_s = changed_s + PAUSE_POLL_S if may_be_ending else 0.0
+            if not may_be_ending or changed_s >= ENDING_S:
+                self._pause(paused.missing)
+
+    def _describe(self, missing: tuple[str, ...]) -> Paused:
+        if self._outages is None:
+            return Paused(missing)
+        delay_s = None if self._outages.continues_in_s is None else self._continue_after_s
+        return Paused(missing, self._outages.is_offline, delay_s)
 
     def _pause(self, missing: tuple[str, ...]) -> None:
-        paused = Paused(missing)
-        if paused != self.paused:
+        paused = self._describe(missing)
+        if self.paused is None or astuple(paused) != astuple(self.paused):
             self.paused = paused
-            self._notifier.notify(paused)
+            self._notifier.announce(paused)
 
     def _resume(self) -> None:
         if self.paused:
             self.paused = None
-            self._notifier.notify(Resumed())
+            self._notifier.announce(Resumed())
 
     def _set_split(self, split: list[GenerationMet]) -> None:
         before = self._split_event()
         self.split = tuple(sorted(split, key=lambda each: not each.has_host))
         after = self._split_event()
         if after != before:
-            self._notifier.notify(after)
+            self._notifier.announce(after)
 
     def _split_event(self) -> Split | SplitEnded:
         if not self.split:
             return SplitEnded()
         return Split(tuple(each.name for each in self.split), can_rejoin=self.split[0].has_host)
+
+
+def _is_plain_wait(paused: Paused) -> bool:
+    return not paused.is_offline and paused.continue_after_s is None

@@ -48,6 +48,11 @@ class Frame:
         return self.schema.load_lobby(self.room) if self.schema.lobby else None
 
     @property
+    def was_read(self) -> bool:
+        """Whether `view` or `lobby` has been computed."""
+        return "view" in vars(self) or "lobby" in vars(self)
+
+    @property
     def spectators(self) -> tuple[str, ...]:
         """The names of the connected spectators."""
         return tuple(each.name for each in self.room.spectators if each.is_connected)

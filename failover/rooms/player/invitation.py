@@ -30,12 +30,14 @@ class RoomInvitation:
         self._notifier = notifier
         self.code = ""
         self.ticket = ""
+        self.saved_code = ""
+        """The code of a saved room that has opened paused. It leads the other players to their own copies."""
         self.reach: Literal["internet", "lan", "nowhere"] = "nowhere"
 
     @property
     def code_or_ticket(self) -> str:
         """See `Room.code`."""
-        return self.code or self.ticket
+        return self.code or self.ticket or self.saved_code
 
     async def keep_open(self, member: Member[RoomView], listed: bool) -> NoReturn:
         """Pass the room's title to the member, and publish the member's code and ticket.

@@ -53,13 +53,20 @@ class LinkState(enum.Enum):
 class Link:
     """The member's side of a `Room`. It outlives a member that has to be reopened."""
 
-    def __init__(self, schema: Schema, clock: Callable[[], float], name: str = "", plays: bool = True) -> None:
+    def __init__(
+        self,
+        schema: Schema,
+        clock: Callable[[], float],
+        name: str = "",
+        plays: bool = True,
+        continue_after_s: float | None = None,
+    ) -> None:
         self.notifier = Notifier()
         self.outbox = Outbox(self.notifier)
         self.inbox = Inbox()
         self.publisher = Publisher(schema, self.notifier, clock)
         self.live = LiveValues(self.notifier.run_soon)
-        self.connectivity = Connectivity(self.notifier)
+        self.connectivity = Connectivity(self.notifier, continue_after_s)
         self.invitation = RoomInvitation(schema.game, self.notifier)
         self.guest_url = GuestUrl(self.notifier)
 
@@ -128,11 +135,10 @@ class Link:
     def on_event(self, event: failover.Event) -> None:
         """Handle one of the member's events."""
         self.connectivity.on_event(self._member, event)
-        if isinstance(event, failover.Rejoined) and event.kept_in:
-            if event.had_play:
-                self.outbox.on_play_discarded(self._run - 1)
+        if isinstance(event, failover.Rejoined) and event.kept_in and event.had_play:
+            self.outbox.on_play_discarded(self._run - 1)
             count = count_discarded(event.kept_in, event.kept_entries)
-            self.notifier.notify(MovesDiscarded(count, event.kept_in))
+            self.notifier.announce(MovesDiscarded(count, event.kept_in))
 
     def on_misfit(self, error: WrongVersion | NotAdmitted) -> None:
         """End `run`, because this program's rules or this player do not fit the room."""
@@ -151,6 +157,7 @@ class Link:
 
     def close(self, reason: str) -> list[str]:
         """Emit `RoomClosed` unless that has been done, and fail the pending calls. Return their names."""
+        self.outbox.abandon_request()
         self.notifier.close(reason)
         unsent = self.outbox.fail_all()
         self.notifier.notify()

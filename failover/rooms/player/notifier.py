@@ -12,6 +12,8 @@ from failover.rooms.player.frame import EVENTS_MAX
 from failover.rooms.protocol.view import Signal
 from failover.rooms.reply import Reply, trio_caller
 
+ANNOUNCEMENTS_MAX = 16
+
 
 class Notifier:
     """All parts of a `Link` share one notifier, so a task can wait for a condition on several of them."""
@@ -23,6 +25,12 @@ class Notifier:
         """Wakes the trio tasks, without waking the player's thread."""
         self.is_closed = False
         """Whether `RoomClosed` has been queued."""
+        self.polls = 0
+        """How often the program has asked for events."""
+        self.announced = Signal()
+        """Notified by `announce` and by `close`."""
+        self._announcements: deque[tuple[int, RoomEvent]] = deque(maxlen=ANNOUNCEMENTS_MAX)
+        """The latest events of `announce`, each with the value of `polls` before it was queued."""
         self._events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
         self._waiter: Reply[None] | None = None
         self._waiter_lock = threading.Lock()
@@ -31,6 +39,7 @@ class Notifier:
 
     def take_events(self) -> list[RoomEvent]:
         """Remove and return the queued events. Only one thread at a time may call this."""
+        self.polls += 1
         return [self._events.popleft() for _ in range(len(self._events))]
 
     def next_change(self) -> Reply[None]:
@@ -66,6 +75,20 @@ class Notifier:
         self.changed.notify()
         self._wake_reader()
 
+    def announce(self, event: RoomEvent) -> None:
+        """Like `notify`, for an event that the player must see even if the program does not poll."""
+        if self._waiter is not None:
+            self.polls += 1  # a reader has been waiting, and needs a moment to wake up
+        self._announcements.append((self.polls, event))
+        self.notify(event)
+        self.announced.notify()
+
+    def take_announcements(self) -> list[RoomEvent]:
+        """Return the announcements since the last call that the program has not read. It can still read them."""
+        unread = [event for polls, event in self._announcements if polls == self.polls]
+        self._announcements.clear()
+        return unread
+
     async def wait_until(self, condition: Callable[[], object]) -> None:
         """Wait until `condition` is true or the room is closed."""
         while not condition() and not self.is_closed:
@@ -76,3 +99,4 @@ class Notifier:
         if not self.is_closed:
             self.queue(RoomClosed(reason))  # first, so that a reader that sees `is_closed` gets the event
             self.is_closed = True
+            self.announced.notify()

@@ -17,7 +17,7 @@ from failover import Closed, Member, OutcomeUnknown
 from failover.rooms.events import MoveRejected
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
-from failover.rooms.player.requests import send_command
+from failover.rooms.player.requests import KeyedRequest
 from failover.rooms.protocol.answers import OUTDATED, Outcome, batch_outcomes
 from failover.rooms.protocol.commands import BATCH_MAX, Batch, Command, Move, Ready, Start, Watch
 from failover.rooms.protocol.state import RoomState
@@ -53,6 +53,8 @@ class Outbox:
         self._calls: deque[Call] = deque()
         """A call stays here until it is answered, so the first ones may be in flight."""
         self._calls_lock = threading.Lock()
+        self._in_flight: tuple[list[Call], KeyedRequest] | None = None
+        """The unanswered request, with its calls. If the member stops, the next one sends it again."""
         self._asked_match = 0
         """The latest match that this player has asked for, or else the one in which the player arrived.
 
@@ -81,6 +83,17 @@ class Outbox:
         else:
             notifier.run_soon(notifier.changed.notify)
 
+    def abandon_request(self) -> None:
+        """Fail the calls that are in flight, because the room is about to be closed."""
+        if self._in_flight is None:
+            return
+        calls, _ = self._in_flight
+        self._in_flight = None
+        for call in calls:
+            self._notifier.queue(MoveRejected(call.name, "The connection ended before the move was confirmed."))
+            call.reply.set_exception(OutcomeUnknown(f"the connection ended while {call.name} was pending"))
+        self._remove_first(len(calls))
+
     def fail_all(self) -> list[str]:
         """Fail the waiting calls once the notifier is closed, and return their names."""
         with self._calls_lock:
@@ -93,6 +106,7 @@ class Outbox:
     def on_play_discarded(self, run: int) -> None:
         """Reject the calls that the player chose while looking at this run or an earlier one."""
         self._discarded_run = run
+        self._asked_match = 0
 
     async def run(self, member: Member[RoomView], arrival_match: int, publish: Callable[[], None]) -> NoReturn:
         """Send the calls until canceled, or until the member stops and its request raises an exception.
@@ -101,29 +115,24 @@ class Outbox:
             arrival_match: The match for moves that were sent before the player saw any state, or else 0.
             publish: Called before replies are completed, so that the player's view then includes the moves.
         """
-        self._asked_match = arrival_match
+        self._asked_match = max(self._asked_match, arrival_match)
         while True:
             while not self._calls:
                 await self._notifier.changed.wait()
             call = self._calls[0]
-            if self._is_outdated(call):
+            if self._in_flight is None and self._is_outdated(call):
                 self._notifier.reject(call.name, call.reply, InvalidMove(OUTDATED))
                 self._remove_first(1)
             else:
                 await self._send_next(member, publish)
 
     async def _send_next(self, member: Member[RoomView], publish: Callable[[], None]) -> None:
-        calls, command = self._next_request(can_batch=member.state.is_current)
-        try:
-            outcomes = await _outcomes_of(member, command)
-        except BaseException:
-            for call in calls:
-                self._notifier.queue(
-                    MoveRejected(call.name, "The connection ended before the move was confirmed.")
-                )
-                call.reply.set_exception(OutcomeUnknown(f"the connection ended while {call.name} was pending"))
-            self._remove_first(len(calls))
-            raise
+        if self._in_flight is None:
+            calls, command = self._next_request(can_batch=member.state.is_current)
+            self._in_flight = calls, KeyedRequest(member, command)
+        calls, request = self._in_flight
+        outcomes = await _outcomes_of(member, request, is_outdated=any(map(self._is_outdated, calls)))
+        self._in_flight = None
         publish()
         for call, outcome in zip(calls, outcomes, strict=False):  # the host may have run only the first few
             self._complete(call, outcome, member.state.room)
@@ -175,11 +184,15 @@ class Outbox:
         self._notifier.changed.notify()
 
 
-async def _outcomes_of(member: Member[RoomView], command: Command) -> list[Outcome]:
-    """Send a command, and return an outcome for each of its calls that the host has decided."""
+async def _outcomes_of(member: Member[RoomView], request: KeyedRequest, *, is_outdated: bool) -> list[Outcome]:
+    """Send a request, and return an outcome for each of its calls that the host has decided."""
+    command = request.command
     if isinstance(command, Watch) and not member.state.is_current:
         return [Outcome(error=MUST_UPDATE)]
-    outcome = await send_command(member, command)
+    if is_outdated:
+        outcome = await request.withdraw(member) or Outcome(error=OUTDATED)
+    else:
+        outcome = await request.send(member)
     if not isinstance(command, Batch):
         return [outcome]
     if outcome.error is not None:

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from failover import MalformedBytes, UsageError
+from failover.node.recovery.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, ROLE, TICK_RATE, Game, Player
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import GAME_VERSION_MAX
@@ -237,6 +238,7 @@ def _check_attributes(kind: type[Game[Any]]) -> None:
         )
     if type(kind.version) is not int or not 1 <= kind.version <= GAME_VERSION_MAX:
         raise UsageError(f"{name}.version must be an integer from 1 to {GAME_VERSION_MAX:,}, got {kind.version!r}")
+    check_delay(f"{name}.continue_after_s", kind.continue_after_s)
     for hook in _HOOKS:
         if inspect.iscoroutinefunction(getattr(kind, hook)):
             raise UsageError(f"{name}.{hook} must not be async")

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -28,6 +29,8 @@ class Runtime:
 
     rooms_folder: Path | None = None
     """Where rooms are saved, or None for the user's folder."""
+    may_fork = True
+    """Whether `Game.continue_after_s` takes effect."""
 
     def storage_at(self, path: Path) -> Storage | Path:
         """Return the storage that a saved room's path stands for."""
@@ -54,6 +57,13 @@ class Runtime:
     def log_problem(self, level: int, message: str, error: BaseException | None = None) -> None:
         """Log what a fault of the disk or the network means for the player."""
         log.log(level, "%s", message, exc_info=error, stacklevel=2)
+
+    def print_line(self, text: str) -> None:
+        """Show a line to the player. The log would not do, because a program may have directed it to a file."""
+        if sys.stderr is not None:
+            with suppress(OSError, ValueError):  # the terminal has been closed
+                sys.stderr.write(f"{text}\n")
+                sys.stderr.flush()
 
     def on_bug(self, name: str, error: BaseException) -> None:
         """Report an unexpected exception in a method of the game."""

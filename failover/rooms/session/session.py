@@ -16,6 +16,7 @@ from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nurse
 from failover.rooms.game import has_guests
 from failover.rooms.player.link import Link
 from failover.rooms.player.outbox import Call
+from failover.rooms.player.printer import print_unread
 from failover.rooms.protocol.commands import ListRoom
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session import departure, log_filter
@@ -77,6 +78,7 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
             if session.link.misfit is not None:
                 raise session.link.misfit
             session.slot.update()
+            nursery.start_soon(print_unread, session.link.notifier, options.runtime.print_line)
             yield session
         finally:
             session.request_close(wants_to_leave=False)
@@ -94,7 +96,8 @@ class Session:
         self._options = options
         self._nursery = nursery
         self._gateway = _new_gateway(options)
-        self.link = Link(schema, options.surroundings.clock, options.name, options.plays)
+        continue_after_s = schema.game.continue_after_s if options.runtime.may_fork else None
+        self.link = Link(schema, options.surroundings.clock, options.name, options.plays, continue_after_s)
         self.state = SessionState.ARRIVING
         self.slot: SaveSlot
         """The saved room, in every state but ARRIVING."""
@@ -124,6 +127,8 @@ class Session:
         link = self.link
         with trio.move_on_after(NEW_CODE_WAIT_S if self._options.code is None else INVITATION_WAIT_S):
             await link.notifier.wait_until(lambda: link.invitation.ticket or link.connectivity.paused)
+        if link.connectivity.paused:
+            link.invitation.saved_code = self.slot.summary.code
         if self._gateway is not None:
             url = link.guest_url
             with trio.move_on_after(INVITATION_WAIT_S):
@@ -178,7 +183,10 @@ class Session:
     async def _reopen(self, stack: AsyncExitStack) -> Member[RoomView]:
         ticket = self._fresh_ticket
         self._fresh_ticket = None
-        return await open_room_member(stack, self._options, self.link, self.slot.path, ticket)
+        try:
+            return await open_room_member(stack, self._options, self.link, self.slot.path, ticket)
+        except failover.Unreachable:  # the connection was lost during the download, so wait as in any other pause
+            return await open_room_member(stack, self._options, self.link, self.slot.path, None)
 
     def _on_event(self, event: failover.Event) -> None:
         self.link.on_event(event)
@@ -197,7 +205,7 @@ class Session:
             nursery.start_soon(_report_disk_errors, member, self._options.runtime)
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
             nursery.start_soon(link.invitation.report_reach, member)
-            nursery.start_soon(link.connectivity.report_missing, member)
+            nursery.start_soon(link.connectivity.keep_pause_current, member)
             nursery.start_soon(self._run_link)
             if self._gateway is not None:
                 nursery.start_soon(self._gateway.run, member, link)

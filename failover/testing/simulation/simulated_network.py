@@ -63,6 +63,8 @@ class Network:
         """Overrides of the link properties, keyed by (source, destination) computer."""
         self.cut: set[tuple[int, int]] = set()
         """The (source, destination) links that drop all datagrams."""
+        self.offline: set[int] = set()
+        """The computers whose Wi-Fi is off. Unlike a cut link, this also takes their address away."""
         self.carried = 0
         self._time = time
         self._rng = rng
@@ -104,7 +106,7 @@ class Network:
         if receiver is None:
             return
         route = (sender.computer, receiver.computer)
-        if route in self.cut:
+        if route in self.cut or not self.offline.isdisjoint(route):
             return
         link = self.slow.get(route, self.link) if self.slow else self.link
         random = self._rng.random
@@ -219,4 +221,6 @@ class Socket:
 
     @property
     def local_addresses(self) -> tuple[Address, ...]:
+        if self.computer in self._network.offline:
+            return (Address("127.0.0.1", self.address.port),)
         return (self.address,)

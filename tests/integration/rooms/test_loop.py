@@ -387,4 +387,4 @@ def check_chain(seed, **options):
 @pytest.mark.slow
 @pytest.mark.parametrize("members", [2, 3])
 def test_under_faults_no_player_sees_a_tick_undone_or_applied_twice(members):
-    assert sum(check_chain(seed, members=members) for seed in range(2)) > 200
+    assert sum(check_chain(seed, members=members) for seed in range(3)) > 200

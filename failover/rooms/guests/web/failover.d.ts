@@ -87,6 +87,8 @@ export interface Room<View = any, Lobby = any> {
   readonly notice: string;
   /** While "paused": the names of the computers for which the room is waiting. */
   readonly missing: readonly string[];
+  /** A sentence on why the room is paused or split, or "". A computer with an older library sends none. */
+  readonly interruption: string;
 
   /** "connecting" until the guest has joined and the first state has arrived. */
   readonly phase: "connecting" | "lobby" | "playing" | "over";

@@ -64,6 +64,7 @@ class Room {
   formerNames = [];
   notice = "";
   missing = [];
+  interruption = "";
   phase = "connecting";
   match = 0;
   is_clock_stopped = false;
@@ -353,7 +354,7 @@ class Room {
     }
   }
 
-  #update({ revision, timers, is_paused: isPaused, missing, state, basis, ...news }) {
+  #update({ revision, timers, is_paused: isPaused, missing, interruption = "", state, basis, ...news }) {
     const { event, events = [], failures = [], has_missed_events } = news;
     [this.#revision, this.#timers, this.#timersAt] = [revision, timers, performance.now()];
     const status = this.status === "left" ? "left" : isPaused ? "paused" : "connected";
@@ -368,11 +369,13 @@ class Room {
       this.#event = event;
       this.#basis = basis;
       this.#saveTab();
-      this.#change({ ...properties, status, missing });
+      this.#change({ ...properties, status, missing, interruption });
       if (hasMissed) this.#emit("missed");
       for (const value of events) this.#emit("event", value);
       for (const message of failures) this.#emit("failure", message);
-    } else if (status !== this.status || String(missing) !== String(this.missing)) this.#change({ status, missing });
+    } else if (status !== this.status || String(missing) !== String(this.missing) || interruption !== this.interruption) {
+      this.#change({ status, missing, interruption });
+    }
   }
 
   #change(properties) {

@@ -82,7 +82,8 @@ function tick() {
   const parts = [];
   if (room.status === "reconnecting") parts.push("Reconnecting…");
   if (isOffline && performance.now() - offlineSince > HINT_AFTER_MS) parts.push(HINT);
-  if (room.status === "paused") parts.push(`Paused. Waiting for ${room.missing.join(", ") || "another computer"}.`);
+  if (room.interruption && ["connected", "paused"].includes(room.status)) parts.push(room.interruption);
+  else if (room.status === "paused") parts.push(`Paused. Waiting for ${room.missing.join(", ") || "another computer"}.`);
   if (room.status === "connected" && room.is_clock_stopped) parts.push("The game is paused.");
   setText(ui.banner, parts.join(" "));
 }

@@ -154,6 +154,7 @@ class RoomProcess(MemberProcess, Runtime):
     def __init__(self, laptop: Laptop) -> None:
         self._party = laptop.party
         self.rooms_folder = laptop.folder
+        self.may_fork = laptop.party.scenario.splits
         self.room: TracedRoom | None = None
         self._session: Session | None = None
         super().__init__(laptop)
@@ -251,6 +252,9 @@ class RoomProcess(MemberProcess, Runtime):
         """Trace the problem, which an injected fault has caused."""
         if self.is_alive:
             self.world.trace(f"{self} logs: {message}")
+
+    def print_line(self, text: str) -> None:
+        """Print nothing, because the trace already shows the member's events."""
 
     def on_bug(self, name: str, error: BaseException) -> None:
         """Fail the run."""

@@ -99,6 +99,8 @@ class SimulatedPlayer:
 
     def _choose_a_copy(self) -> None:
         room = self._room
+        if room.pause is not None and room.pause.continue_after_s is not None and self._party.has_faults:
+            return  # the room ends this pause by itself
         if room.is_split and self._rng.random() < REJOIN_PROBABILITY:
             room.rejoin()
         elif room.is_paused and self._rng.random() < CONTINUE_PROBABILITY:

@@ -191,6 +191,31 @@ class SplitTrial(RoomTrial):
         world = self.simulation
         world.observer = _SplitObserver(world, world.computers, 1)
         super()._begin()
+        if (delay_s := self.party.scenario.schema.game.continue_after_s) is not None:
+            self._schedule_wifi(delay_s)
+
+    def _schedule_wifi(self, delay_s: float) -> None:
+        """Turn one laptop's Wi-Fi off and on, because the other faults rarely outlast `continue_after_s`."""
+        world = self.simulation
+        offline = world.network.offline
+
+        def toggle() -> None:
+            if not self.party.has_faults:
+                return
+            if offline:
+                world.trace("the Wi-Fi is on again")
+                offline.clear()
+            else:
+                laptop = world.rng.choice(self.laptops)
+                world.trace(f"{laptop} turns its Wi-Fi off")
+                offline.add(laptop.number)
+            self._schedule_wifi(delay_s)
+
+        world.time.after(world.rng.uniform(0.5, 3.0) * delay_s, toggle)
+
+    def _make_healthy(self) -> list[Computer]:
+        self.simulation.network.offline.clear()
+        return super()._make_healthy()
 
     def _choose(self) -> list[Computer]:
         return list(self.laptops)

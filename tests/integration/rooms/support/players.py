@@ -16,8 +16,14 @@ from tests.unit.rooms.support.games import Diary
 class ReusableTransport(AirTransport):
     """A transport that survives `close`, because a room reopens its member after a fork."""
 
+    has_wifi = True
+
     def close(self):
         pass
+
+    @property
+    def local_addresses(self):
+        return (self.address if self.has_wifi else self.address._replace(ip="127.0.0.1"),)
 
 
 class Laptop:
@@ -28,6 +34,8 @@ class Laptop:
         self.room, self.events = None, []
         self.closing, self.closed = trio.Event(), trio.Event()
         self.lan_sockets = []
+        self.asleep_s = 0.0
+        """Add to this to make the member's clock jump, as it does after sleep."""
 
     def seen(self, *kinds):
         self.events += self.room.poll()
@@ -42,6 +50,14 @@ class Laptop:
     async def close(self):
         self.closing.set()
         await self.closed.wait()
+
+    def turn_wifi_off(self):
+        self.transport.has_wifi = False
+        self.air.cut.add(self.transport.address)
+
+    def turn_wifi_on(self):
+        self.transport.has_wifi = True
+        self.air.cut.discard(self.transport.address)
 
     async def crash(self):
         self.air.lose(self.transport.address)
@@ -68,7 +84,9 @@ class Party:
         async def run(task_status):
             network = {
                 "transport": laptop.transport,
-                "surroundings": virtual_surroundings(open_lan_sockets=open_lan),
+                "surroundings": virtual_surroundings(
+                    open_lan_sockets=open_lan, clock=lambda: trio.current_time() + laptop.asleep_s
+                ),
             }
             async with open_room(game, code, name=name, **network, **options) as laptop.room:
                 task_status.started()

@@ -1,0 +1,38 @@
+"""Prints pauses and splits for a program that is not polling for events, so that no player waits in silence."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import trio
+
+from failover.rooms.events import Paused, RoomEvent
+from failover.rooms.player.notifier import Notifier
+
+POLL_S = 0.25
+IDLE_S = 2.0
+"""A program counts as not polling after this long. It may also be blocked in `input` or in `Reply.result`."""
+ADVICE = "Ask them to check their network and open the game, or continue alone if the game offers that."
+
+
+async def print_unread(notifier: Notifier, output: Callable[[str], None]) -> None:
+    """Pass the announcements that the program does not read to `output`, until the room is closed."""
+    polls = notifier.polls
+    idle_s = 0.0  # counted in steps, because a program cannot poll while the whole process is frozen
+    while not notifier.is_closed:
+        with trio.move_on_after(POLL_S) as step:
+            await notifier.announced.wait()
+        if notifier.polls != polls:
+            polls = notifier.polls
+            idle_s = 0.0
+        elif step.cancelled_caught:
+            idle_s += POLL_S
+        if idle_s >= IDLE_S:
+            for event in notifier.take_announcements():
+                output(_with_advice(event))
+
+
+def _with_advice(event: RoomEvent) -> str:
+    if isinstance(event, Paused) and not event.is_offline and event.continue_after_s is None:
+        return f"{event} {ADVICE}"
+    return str(event)

@@ -1,0 +1,304 @@
+"""One of two laptops loses its Wi-Fi. The other continues by itself, and the first returns without a question."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+
+import failover
+from failover.net.addresses import Address
+from failover.rooms import InvalidMove, LocalRoom, MoveRejected, MovesDiscarded, Paused, Split, tick
+from tests.support.world import DELAY_S, virtual_surroundings
+from tests.unit.rooms.support.games import Diary
+
+AFTER_S = 5
+TWO = ("Ada", "Ben")
+
+
+class Impatient(Diary):
+    continue_after_s = AFTER_S
+
+
+class Looping(Impatient):
+    @tick(60)
+    def update(self, journal, ctx, dt):
+        journal.secrets[0] += 1
+
+
+def generation(laptop):
+    return laptop.room._link.member.status().generation
+
+
+def moves(laptop):
+    laptop.seen()
+    return [line.partition(": ")[2] for line in laptop.room.view.lines if ": " in line]
+
+
+def by_role(laptops, *, is_host_first):
+    return sorted(laptops, key=lambda each: each.room.is_host != is_host_first)
+
+
+async def check_reunion(*laptops):
+    """Check that the laptops come to share one game, and that no player is asked or warned."""
+    for laptop in laptops:
+        await laptop.until(lambda room: not room.is_paused and all(each.is_connected for each in room.players))
+    await trio.sleep(2)
+    assert len(set(map(generation, laptops))) == 1
+    assert [each.room.seat for each in laptops] == list(range(len(laptops)))
+    assert [event for each in laptops for event in each.seen(Split, MovesDiscarded, MoveRejected)] == []
+
+
+async def check_waits(*laptops):
+    await trio.sleep(4 * AFTER_S)
+    for laptop in laptops:
+        assert laptop.room.is_paused and laptop.room.pause.continue_after_s is None
+
+
+@pytest.mark.parametrize("game", [Impatient, pytest.param(Looping, marks=pytest.mark.slow)])
+async def test_a_move_takes_effect_once_wherever_the_outage_catches_it(party, game):
+    laptops = await party.match(game, TWO)
+    confirmed = []
+    for number in range(20):
+        lost, survivor = by_role(laptops, is_host_first=number % 2 == 0)
+        pending = lost.room.send(Diary.write, f"pending {number}")
+        await trio.sleep(number // 2 * DELAY_S / 2)
+        lost.turn_wifi_off()
+        with trio.fail_after(AFTER_S + 2):
+            await survivor.room.send(Diary.write, f"alone {number}")
+        assert lost.room.pause.is_offline
+        lost.turn_wifi_on()
+        with trio.fail_after(3):
+            position = await pending
+        assert lost.room.view.lines[position - 1].endswith(f"pending {number}")
+        confirmed += [f"pending {number}", f"alone {number}"]
+        await check_reunion(*laptops)
+    assert all(event.is_offline or event.continue_after_s for each in laptops for event in each.seen(Paused))
+    assert sorted(moves(laptops[0])) == sorted(moves(laptops[1])) == sorted(confirmed)
+
+
+async def test_each_side_learns_its_own_reason(party):
+    ada, ben = await party.match(Impatient, TWO)
+    ada.turn_wifi_off()
+    await trio.sleep(3)
+    assert [str(each) for each in (*ada.seen(Paused), *ben.seen(Paused))] == [
+        "The game is paused: this computer is offline. Check its Wi-Fi or network cable.",
+        "The game is paused: waiting for Ada. Play continues within 5 s.",
+    ]
+    await ben.crash()
+    ada.turn_wifi_on()
+    await check_waits(ada)
+    assert str(ada.seen(Paused)[-1]) == "The game is paused: waiting for Ben to reconnect."
+
+
+async def test_a_pending_move_is_rejected_if_the_match_has_ended_meanwhile(party):
+    ada, ben = await party.match(Impatient, TWO)
+    ada.turn_wifi_off()
+    pending = ada.room.send(Diary.write, "late")
+    await ben.room.send(Diary.finish)
+    ada.turn_wifi_on()
+    with pytest.raises(InvalidMove):
+        await pending
+    assert moves(ada) == []
+
+
+async def test_a_pending_move_has_an_unknown_outcome_if_the_room_is_closed(party):
+    ada, _ = await party.match(Impatient, TWO)
+    ada.turn_wifi_off()
+    pending = ada.room.send(Diary.write, "late")
+    await ada.close()
+    assert isinstance(pending.exception(0), failover.OutcomeUnknown)
+
+
+@pytest.mark.parametrize("has_arrived", [False, True])
+async def test_giving_up_a_copy_reports_the_true_outcome_of_a_pending_move(party, has_arrived):
+    ada, ben, cyn = await party.match()
+    party.air.blocked = {frozenset((ada.transport.address, each.transport.address)) for each in (ben, cyn)}
+    if has_arrived:
+        blocked, party.air.blocked = party.air.blocked, set()
+        pending = ben.room.send(Diary.write, "pending")
+        await trio.sleep(DELAY_S / 2)
+        party.air.blocked = blocked
+        ben.room._link.member._parts.requests._send = lambda *_: None  # only Ada ever receives the move
+    await cyn.room.send(Diary.write, "given up")
+    await cyn.crash()
+    if not has_arrived:
+        pending = ben.room.send(Diary.write, "pending")
+    await trio.sleep(3)
+    await ada.room.continue_alone()
+    party.air.blocked = set()
+    await ben.until(lambda room: room.is_split)
+    await ben.room.rejoin()
+    await ben.until(lambda room: pending.done())
+    assert isinstance(pending.exception(), type(None) if has_arrived else InvalidMove)
+    assert moves(ada) == ["pending"] * has_arrived
+
+
+@pytest.mark.parametrize("are_hosts_lost", [True, False])
+@pytest.mark.parametrize("order", [1, -1])
+async def test_three_players_get_down_to_one(party, are_hosts_lost, order):
+    laptops = remaining = await party.match(Impatient)
+    away = []
+    while len(remaining) > 1:
+        lost, *remaining = by_role(remaining, is_host_first=are_hosts_lost)
+        lost.turn_wifi_off()
+        away.append(lost)
+        with trio.fail_after(AFTER_S + 2):
+            await remaining[0].room.send(Diary.write, f"{len(remaining)} left")
+        await trio.sleep(4)
+    for laptop in away[::order]:
+        laptop.turn_wifi_on()
+        await trio.sleep(5)
+    await check_reunion(*laptops)
+    assert moves(away[0]) == ["2 left", "1 left"]
+
+
+@pytest.mark.parametrize("stall_s", [1, 2.5, 4, AFTER_S - 0.01])
+async def test_a_stall_that_is_shorter_than_the_delay_forks_nothing(party, stall_s):
+    laptops = await party.match(Impatient, TWO)
+    before = generation(laptops[0])
+    for _ in range(5):
+        party.air.cut.add(laptops[0].transport.address)
+        await trio.sleep(stall_s)
+        party.air.cut.clear()
+        await check_reunion(*laptops)
+    assert generation(laptops[0]) == before
+
+
+@pytest.mark.parametrize("down_s", [1, 30])
+async def test_a_restart_of_the_access_point_forks_nothing(party, down_s):
+    laptops = await party.match(Impatient, TWO)
+    before = generation(laptops[0])
+    party.air.blocked = {frozenset(each.transport.address for each in laptops)}
+    for laptop in laptops:
+        await trio.sleep(2)  # each laptop notices the missing beacons in its own time
+        laptop.turn_wifi_off()
+    await trio.sleep(down_s)
+    for laptop in laptops:
+        laptop.turn_wifi_on()
+    await check_waits(*laptops)
+    party.air.blocked = set()
+    await check_reunion(*laptops)
+    assert generation(laptops[0]) == before
+
+
+@pytest.mark.parametrize("players", [0, 1, 2])
+async def test_a_cut_path_splits_the_game_only_if_both_sides_play(party, players):
+    laptops = await party.match(Impatient, TWO)
+    party.air.blocked = {frozenset(each.transport.address for each in laptops)}
+    for laptop in laptops[:players]:
+        await laptop.room.send(Diary.write, laptop.room.player.name)
+    await trio.sleep(20)
+    party.air.blocked = set()
+    if players < 2:
+        await check_reunion(*laptops)
+        assert moves(laptops[1]) == ["Ada"] * players
+    else:
+        await trio.sleep(60)
+        assert [each.seen(Split) for each in laptops] == [[Split(("Ben",))], [Split(("Ada",))]]
+        assert [moves(each) for each in laptops] == [["Ada"], ["Ben"]]
+
+
+async def test_the_option_is_off_by_default(party):
+    ada, ben = await party.match(Diary, TWO)
+    ada.turn_wifi_off()
+    await check_waits(ada, ben)
+    assert (ada.room.pause.is_offline, ben.room.pause.is_offline) == (True, False)
+
+
+async def test_a_computer_that_was_asleep_waits(party):
+    ada, ben = await party.match(Impatient, TWO)
+    party.air.cut.add(ada.transport.address)
+    ben.asleep_s += 60
+    await check_waits(ben)
+
+
+@pytest.mark.parametrize("is_host", [True, False])
+async def test_a_computer_that_loses_two_peers_at_once_waits(party, is_host):
+    last, *others = by_role(await party.match(Impatient), is_host_first=is_host)
+    for laptop in others:
+        laptop.turn_wifi_off()
+    await check_waits(last)
+
+
+async def test_a_witness_counts_as_a_peer(party):
+    ada, ben = await party.match(Impatient, TWO)
+    network = {"transport": party.air.transport(), "surroundings": virtual_surroundings()}
+    async with failover.open_witness(storage=None, ticket=ada.room.ticket, **network):
+        await trio.sleep(3)
+        party.air.cut.add(ben.transport.address)
+        await check_waits(ben)
+        assert not ada.room.is_paused
+
+
+async def test_a_computer_that_has_given_up_its_vote_waits(party):
+    ada, ben = await party.match(Impatient, TWO)
+    await ben.room._link.member._node.before_sleep()
+    await trio.sleep(1)
+    party.air.cut.add(ben.transport.address)
+    await check_waits(ben)
+    assert not ada.room.is_paused
+
+
+async def test_players_over_the_internet_wait_if_they_have_no_relay(party):
+    ada = await party.open(Impatient, "Ada", at=Address("11.0.0.1", 1))
+    ben = await party.open(Impatient, "Ben", ada.room.ticket, at=Address("12.0.0.1", 1))
+    await trio.sleep(3)
+    party.air.cut.add(ada.transport.address)
+    await check_waits(ada, ben)
+
+
+async def test_a_resumed_room_shows_its_code_and_waits(party):
+    ada, ben = await party.match(Impatient, TWO)
+    ada.turn_wifi_off()
+    await ben.crash()
+    ben = await party.open(Impatient, "Ben", ada.room.code)
+    assert ben.room.code == ada.room.code
+    await check_waits(ben)
+    await ben.room.continue_alone()
+    await ben.room.send(Diary.write, "alone")
+    await trio.sleep(10)
+    assert ben.room.code == ada.room.code
+
+
+@pytest.mark.parametrize("step", range(12))
+async def test_losing_the_wifi_again_while_returning_does_not_close_the_room(party, step):
+    ada, ben = await party.match(Impatient, TWO)
+    ada.turn_wifi_off()
+    pending = ada.room.send(Diary.write, "pending")
+    await ben.room.send(Diary.write, "alone")
+    stopped = ada.room._link.member._lifecycle.is_over
+    ada.turn_wifi_on()
+    await stopped.wait()
+    await trio.sleep(step * 2 * DELAY_S)
+    ada.turn_wifi_off()
+    await trio.sleep(100)
+    assert ada.room.pause.is_offline and not ben.room.is_paused
+    ada.turn_wifi_on()
+    await check_reunion(ada, ben)
+    assert pending.result(0) and moves(ada) == ["alone", "pending"]
+
+
+async def test_only_a_program_that_does_not_poll_has_its_pauses_printed(party, capsys):
+    ada, ben = await party.match(Impatient, TWO)
+
+    async def read_events():
+        async for _ in ben.room.events():
+            pass
+
+    party.nursery.start_soon(read_events)
+    await trio.sleep(10)
+    ada.turn_wifi_off()
+    await trio.sleep(10)
+    assert capsys.readouterr().err == f"{ada.room.pause}\n"
+    ada.turn_wifi_on()
+    await trio.sleep(10)
+    assert capsys.readouterr().err == "The game has resumed.\n"
+
+
+@pytest.mark.parametrize("value", [0, 2.9, True, "5", float("nan"), float("inf")])
+def test_an_invalid_delay_is_refused(value):
+    class Hasty(Diary):
+        continue_after_s = value
+
+    with pytest.raises(failover.UsageError, match=r"Hasty\.continue_after_s must be None, or from 3 to"):
+        LocalRoom(Hasty, TWO)
