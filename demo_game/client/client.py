@@ -21,10 +21,10 @@ from demo_game.client.attack_queue import AttackQueue
 from demo_game.client.calls import Call, Calls
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line, opening_error, sentence
-from demo_game.client.host_changes import HostChanges
+from demo_game.client.host_changes import HostChanges, Outage
 from demo_game.client.host_crash import CRASH, crash
 from demo_game.client.replay_saver import ReplaySaver
-from demo_game.client.seat import SeatKeeper, send, table_of
+from demo_game.client.seat import SeatKeeper, new_order, send, send_order, table_of
 from demo_game.play.home_folder import STORAGE, has_game, remove_game
 from demo_game.play.host_change_text import OTHER_IS_PAUSED
 from demo_game.play.host_function import server
@@ -94,12 +94,13 @@ class Client:
         self._seat: SeatKeeper | None = None
         """None until the member has opened."""
         self._task: Future[None] | None = None
-        self._sampled: tuple[float, failover.Status] | None = None
+        self._sampled: tuple[float, failover.Status, Outage] | None = None
         """The status that `poll` has yet to process, and when it was taken."""
         self._journaled = {"ticket": "", "code": ""}
         self._survives_crash = False
         """The value of `Status.survives_crash` that was last written to the journal."""
         self._is_giving_up = self._is_closing = self._is_discarded = False
+        self._games_given_up = 0
         self._closed: Future[None] = Future()
         self._turn_mark: tuple[object, float] = (None, 0.0)
         options = {
@@ -337,9 +338,22 @@ class Client:
         if self.is_rejoining or self._is_giving_up:  # the command would wait, and then run in the other game
             on_reply(Refused("you are joining the other game"))
             return
-        future = self._member.run(lambda member: send(member, command, self.config.journal))
-        on_error = (lambda _: None) if quiet else self._report
-        self._calls.add(Call(future, on_reply, on_error, None if quiet else command))
+        order = new_order(command)
+        key = self._member.new_key()
+        games_given_up = self._games_given_up
+
+        def on_error(error: Exception) -> None:
+            has_stopped = isinstance(error, failover.Closed | failover.OutcomeUnknown)
+            if has_stopped and not self.error and self._games_given_up == games_given_up:
+                attempt()  # the member is returning to the same game
+            elif not quiet:
+                self._report(error)
+
+        def attempt() -> None:
+            future = self._member.run(lambda member: send_order(member, order, self.config.journal, key))
+            self._calls.add(Call(future, on_reply, on_error, None if quiet else command))
+
+        attempt()
 
     def ready(self) -> Command:
         """Return the command that marks this player as ready.
@@ -369,8 +383,16 @@ class Client:
 
     def continue_alone(self) -> None:
         """Continue the game without a quorum, accepting any data loss. Warn the player before calling this."""
-        notice = "You are continuing alone. The other players can rejoin."
-        self._track(self._member.continue_alone(accept_loss=True), notice)
+        self._track(self._member.continue_alone(accept_loss=True))
+
+    def keep_waiting(self) -> None:
+        """Wait for the missing players, and cancel any countdown."""
+
+        async def cancel_countdown(member: failover.Member) -> None:
+            self._watch_outages(member).keep_waiting()
+
+        self.host_changes.chose_to_wait = True
+        self._track(self._member.run(cancel_countdown))
 
     def rejoin(self) -> None:
         """End a split by giving up this copy of the game. Warn the player before calling this."""
@@ -385,6 +407,7 @@ class Client:
             self._notify(OTHER_IS_PAUSED)
         else:
             self._is_giving_up = True
+            self._games_given_up += 1
             self._calls.add(Call(self._member.rejoin(generation), lambda _: None, on_error))
 
     def remove(self, member: failover.MemberId) -> None:
@@ -401,8 +424,8 @@ class Client:
         self._member.send_unreliable(CRASH, failover.MemberId(self.table.host))
         self._notify("Crash request sent. It works only if the host runs with --dev.")
 
-    def _track(self, future: Future[Any], notice: str = "") -> None:
-        self._calls.add(Call(future, lambda _: self._notify(notice), self._report))
+    def _track(self, future: Future[Any]) -> None:
+        self._calls.add(Call(future, lambda _: None, self._report))
 
     def _wake_when_done(self, future: Future[T]) -> Future[T]:
         future.add_done_callback(lambda _: self._wake())
@@ -463,6 +486,8 @@ class Client:
                 self._is_giving_up = False  # the other side may have given up first
             case failover.Stopped(error=error):
                 self.failure, self.was_removed = error, error is None
+            case failover.GenerationBegan():
+                self._notify("You are continuing alone. The other players can rejoin.")
             case failover.MemberJoined(name=name, is_witness=True):
                 self._notify(f"{name} joined as a witness. A two-player game now survives the loss of a computer.")
             case failover.MemberDisconnected(member, name):
@@ -478,7 +503,8 @@ class Client:
     def _update_status(self, now: float) -> None:
         sampled, self._sampled = self._sampled, None
         if sampled is not None:
-            sampled_at, self.status = sampled
+            sampled_at, self.status, outage = sampled
+            self.host_changes.on_outage(outage)
             self.host_changes.on_status(self.status, sampled_at, now)
             if self.status.survives_crash != self._survives_crash:
                 self._survives_crash = self.status.survives_crash
@@ -509,13 +535,18 @@ class Client:
         except* (failover.Closed, failover.OutcomeUnknown):
             pass  # the member has stopped or no host has responded, and `poll` starts this task again if needed
 
+    def _watch_outages(self, member: failover.Member) -> failover.OutageWatch:
+        return member.watch_outages(continue_after_s=self.config.continue_after_s)
+
     async def _sample_status(self, member: failover.Member) -> NoReturn:
+        watch = self._watch_outages(member)
         while True:
             member.check_open()  # a member that has stopped must not end `is_rejoining`
             if table_of(member).hosts > 0:
                 self.is_rejoining = False
             status = member.status()
-            self._sampled = self._clock(), status
+            outage = Outage(member.missing_voters, watch.is_offline, watch.continues_in_s)
+            self._sampled = self._clock(), status, outage
             self._wake()
             await trio.sleep(STATUS_S if status.host is not None else STATUS_S / 4)
 

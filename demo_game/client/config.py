@@ -17,6 +17,8 @@ from demo_game.play.player import Player
 from demo_game.rules.bots import Skill
 from demo_game.table.commands import AddBot, Command, Option, SetOption
 
+CONTINUE_AFTER_S = 5.0
+
 
 @dataclass(frozen=True, slots=True)
 class SessionConfig:
@@ -81,6 +83,11 @@ class SessionConfig:
         with suppress(ValueError):  # the library reports an invalid address
             return ipaddress.ip_address(self.bind).is_loopback
         return False
+
+    @property
+    def continue_after_s(self) -> float | None:
+        """The delay for `Member.watch_outages`. An automatic player has none, because it cannot end a split."""
+        return CONTINUE_AFTER_S if self.plays is None else None
 
     @property
     def settings(self) -> failover.Settings:

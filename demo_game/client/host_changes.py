@@ -8,6 +8,7 @@ This module does not read a clock: callers pass in the current time.
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from dataclasses import dataclass, replace
 from typing import NamedTuple
@@ -85,6 +86,15 @@ class HostChange:
         return bool(self.seal_before) and self.seal_before == self.seal_after
 
 
+@dataclass(frozen=True, slots=True)
+class Outage:
+    """The details of a quorum loss that change while it lasts."""
+
+    missing: tuple[str, ...] = ()
+    is_offline: bool = False
+    continues_in_s: float | None = None
+
+
 class HostChanges:
     """Records host migrations, any loss of quorum and any split."""
 
@@ -93,12 +103,13 @@ class HostChanges:
         """This member's ID, or empty until it is known. Announcements refer to this member as "you"."""
         self.recent: deque[HostChange] = deque(maxlen=MIGRATIONS_MAX)
         self.quorum: failover.QuorumLost | None = None
+        self.outage = Outage()
         self.split = Split()
         self.note = ""
         """The text of a permanent warning, such as a warning that the members' game states differ."""
         self.no_host_since: float | None = None
         self.chose_to_wait = False
-        """Set by a front end once the player has chosen to wait for the quorum to return."""
+        """Whether the player has chosen to wait for the quorum to return."""
         self._awaiting_first_command = False
         """True after a host migration, until the new host's first command is applied."""
         self._gaps: dict[tuple[int, str], float] = {}
@@ -121,6 +132,20 @@ class HostChanges:
         # A status from before the latest host migration may still report no host.
         elif self.no_host_since is None and (not self.recent or self.recent[-1].at <= sampled_at):
             self.no_host_since = now
+
+    def on_outage(self, outage: Outage) -> None:
+        """Record the latest details, and keep the list of missing players current."""
+        self.outage = outage
+        if self.quorum is not None and outage.missing:
+            reachable = max(0, self.quorum.voters - len(outage.missing))
+            self.quorum = replace(self.quorum, reachable=reachable, missing=outage.missing)
+
+    @property
+    def countdown_s(self) -> int | None:
+        """The whole seconds until this member continues alone by itself, or None if it waits."""
+        if self.quorum is None or self.outage.continues_in_s is None:
+            return None
+        return max(1, math.ceil(self.outage.continues_in_s))
 
     def failed_hosts(self, now: float) -> set[bytes]:
         """Return the members that have just lost the host role by crashing or timing out."""

@@ -6,6 +6,7 @@ which the showcase measures a host migration.
 
 from __future__ import annotations
 
+import math
 import secrets
 from collections.abc import Callable
 from contextlib import suppress
@@ -120,10 +121,19 @@ async def send(member: failover.Member, command: Command, journal: Journal, numb
     move whose outcome is unknown. Each move states the point in the game at which it applies, so the state machine
     refuses a duplicate.
     """
-    order = Order(command, number, secrets.randbits(48))  # the serial number identifies the order in journals
+    return await send_order(member, new_order(command, number), journal)
+
+
+def new_order(command: Command, number: int = 0) -> Order:
+    """Return an order with a serial number, which identifies it in journals."""
+    return Order(command, number, secrets.randbits(48))
+
+
+async def send_order(member: failover.Member, order: Order, journal: Journal, key: bytes | None = None) -> Reply:
+    """See `send`. With an idempotency key, the order waits out any pause, and can be sent again after a rejoin."""
     body = encode_order(order)
     try:
-        reply = await member.request(body)
+        reply = await member.request(body, None if key is None else math.inf, key=key)
     except failover.FailoverError as error:
         journal.write("unanswered", serial=order.serial, order=body.hex(), error=str(error))
         raise

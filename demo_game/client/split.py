@@ -59,6 +59,8 @@ class Split:
 
 
 def _discarded(event: failover.Rejoined) -> str:
+    if not event.had_play:  # a move that was still pending is sent again
+        return "No moves were lost."
     if event.kept_entries:
         moves = "1 move was" if event.kept_entries == 1 else f"{event.kept_entries} moves were"
         return f"{moves} discarded and saved in {event.kept_in}"

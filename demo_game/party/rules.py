@@ -78,6 +78,7 @@ class SillyQuestions(Game[Match]):
     id = "org.failover.silly-questions"
     min_players, max_players = 3, 12  # two players could only vote for each other
     join_in_progress = True
+    continue_after_s = 5
     guests, guest_page = True, "page"
 
     def setup(self, ctx: GameContext) -> Match:

@@ -17,6 +17,8 @@ The keys are the values of `failover.HostChanged.cause`.
 WHY_WAIT = "The game cannot resume yet, because the missing players may have moves that this computer lacks."
 """Explains to a player who opens a saved game why it does not start."""
 
+OFFLINE = "This computer is offline. Check its Wi-Fi or network cable."
+
 NO_REROLL = "No dice were rerolled."
 """Tells the players that a host migration has changed no roll, past or upcoming."""
 

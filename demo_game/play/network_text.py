@@ -19,8 +19,8 @@ ONLY_LINK = (
 )
 TOO_MANY_OFFLINE = "Too many players are offline. If one more drops out, the game pauses."
 TWO_COMPUTERS = (
-    "With two computers, play continues if one game crashes, but pauses if a computer loses power, freezes or "
-    "goes offline. A third player or a witness covers that."
+    "With two computers, play continues if one game crashes, but pauses briefly if a computer loses power, "
+    "freezes or goes offline. A third player or a witness avoids that."
 )
 TWO_UNPROTECTED = (
     "These two computers cannot confirm each other's crashes, so the game pauses if either drops out. A third "
@@ -61,7 +61,7 @@ def tolerance(status: failover.Status) -> str:
     if count > 0:
         return f"Survives the loss of {count} computer{'' if count == 1 else 's'} at a time."
     if status.survives_crash:
-        return "Survives a crashed game, but not a lost computer."
+        return "Survives a crashed game. A lost computer causes a pause."
     return "Cannot survive another failure."
 
 

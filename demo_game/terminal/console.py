@@ -2,7 +2,8 @@
 
 Commands: ready, start, B3xC1 or b3 c1 (attack), end, say TEXT, bot hard, map small, turn 60, rounds 20, players 4,
 kick NAME, sit (take a seat after a kick), surrender, rematch, code (show the code for joining),
-alone (continue without missing players), rejoin (after a split, give up this game and join the other), quit
+alone (continue without missing players), wait (keep waiting for them),
+rejoin (after a split, give up this game and join the other), quit
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from demo_game.client.client import Client
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line
 from demo_game.client.host_changes import HostChange
-from demo_game.play.host_change_text import OTHER_IS_PAUSED, WHY_WAIT, awaited_players
+from demo_game.play.host_change_text import OFFLINE, OTHER_IS_PAUSED, WHY_WAIT, awaited_players
 from demo_game.play.network_text import WITH_OPTION, code_reach
 from demo_game.portability import stdin_is_terminal
 from demo_game.table.commands import Back
@@ -166,6 +167,8 @@ class Terminal:
                 self.notify(HELP)
             case ["alone"] | ["alone", "anyway"] as words:
                 self._continue_alone(client, accept_loss="anyway" in words)
+            case ["wait"]:
+                client.keep_waiting()
             case ["rejoin"]:
                 client.rejoin()
             case _ if client.host_changes.quorum is not None:
@@ -227,10 +230,22 @@ def _status_lines(client: Client) -> list[str]:
     if client.crash_note and is_lobby:
         lines.append(client.crash_note)
     if (lost := changes.quorum) is not None:
-        awaited = awaited_players(lost).format(*lost.missing)
-        lines.append(f"  Waiting for {awaited} to reconnect ({lost.reachable} of {lost.voters} voters online).")
-        lines += [] if client.is_caught_up else [f"  {WHY_WAIT}"]
-        lines.append("  Keep waiting, or type  alone  to continue from this computer's copy of the game.")
+        lines += _pause_lines(client, lost)
     if changes.split.text:
         lines += [changes.split.text, HOW_TO_REJOIN if changes.split.can_rejoin else f"  {OTHER_IS_PAUSED}"]
+    return lines
+
+
+def _pause_lines(client: Client, lost: failover.QuorumLost) -> list[str]:
+    changes = client.host_changes
+    awaited = awaited_players(lost).format(*lost.missing)
+    lines = [f"  Waiting for {awaited} to reconnect ({lost.reachable} of {lost.voters} voters online)."]
+    if changes.outage.is_offline:
+        lines = [f"  {OFFLINE}"]
+    if not client.is_caught_up:
+        lines.append(f"  {WHY_WAIT}")
+    if changes.countdown_s is None:
+        lines.append("  Keep waiting, or type  alone  to continue from this computer's copy of the game.")
+    else:  # the number is fixed, because each new line would interrupt the player's typing
+        lines.append(f"  Play continues within {client.config.continue_after_s:g} s, unless you type  wait")
     return lines

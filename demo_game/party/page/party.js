@@ -134,6 +134,7 @@ function drawClock() {
 
 function banner() {
   if (room.status === "reconnecting") return "Reconnecting… If the screen shows a new game, scan its code.";
+  if (room.interruption && room.status !== "left") return room.interruption;
   if (room.status === "paused") return `Paused: waiting for ${room.missing.join(", ") || "another screen"}.`;
   return room.notice === $("error").textContent ? "" : room.notice;
 }

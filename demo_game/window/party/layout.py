@@ -8,7 +8,7 @@ from demo_game.party.rules import Entry, SillyQuestions, View
 from demo_game.rules.palette import Colour
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.page import Box, Page
-from failover.rooms import Player, Room
+from failover.rooms import Paused, Player, Room
 
 NIGHT, PANEL, RAISED = (27, 20, 56), (43, 34, 84), (68, 55, 125)
 WHITE, QUIET, YELLOW = (255, 255, 255), (190, 181, 226), (255, 209, 72)
@@ -47,7 +47,7 @@ def safety(room: Room[View]) -> tuple[str, Colour]:
     if lost := room.failures_survived:
         return f"The game survives losing {'any one laptop' if lost == 1 else f'any {lost} laptops'}", GREEN
     if room.survives_crash:
-        return "The game survives a crash, but a power cut pauses it", GREEN
+        return "The game survives a crash, but a power cut pauses it briefly", GREEN
     return "The game stops if this laptop does", YELLOW
 
 
@@ -69,8 +69,8 @@ def draw(page: Page, room: Room[View], selected: Player | None, notice: str) -> 
     if room.is_paused or room.is_closed or room.phase == "connecting":
         title = "Paused" if room.is_paused else "The room is closed" if room.is_closed else "Connecting…"
         _centered(page, title, body.inset(0, body.height / 2 - 90), 72, bold=True)
-        if room.is_paused:
-            advice = "Run demo-game party again on the missing laptop, or press C to continue without it."
+        if (pause := room.pause) is not None:
+            advice = _advice(pause)
             _centered(page, advice, Box(body.x + 200, body.middle[1] + 70, body.width - 400, 80), 26, QUIET)
         return None
     if (view := room.view) is None:
@@ -84,6 +84,14 @@ def draw(page: Page, room: Room[View], selected: Player | None, notice: str) -> 
     for index, player in enumerate(roster(room)):
         _player(page, room, player, Box(side.x, side.bottom + 10 + index * step, side.width, step - 4), selected)
     return _invitation(page, room, side, 15)
+
+
+def _advice(pause: Paused) -> str:
+    if pause.is_offline:
+        return "Connect this laptop to the Wi-Fi again, or press C to continue without the other laptops."
+    if pause.continue_after_s is not None:
+        return "The game continues without the missing laptop in a moment."
+    return "Run demo-game party again on the missing laptop, or press C to continue without it."
 
 
 def _lobby(page: Page, room: Room[View], body: Box, selected: Player | None) -> Box | None:

@@ -178,7 +178,7 @@ class Board(Screen):
             case "pause":
                 context.open_overlay(Pause(context))
             case "wait":
-                client.host_changes.chose_to_wait = True
+                client.keep_waiting()
             case "alone":
                 context.open_overlay(ContinueAloneCard(context))
             case "split":

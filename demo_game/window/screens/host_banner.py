@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from demo_game.client.host_changes import HostChanges
-from demo_game.play.host_change_text import NO_REROLL, awaited_players, players_needed
+from demo_game.play.host_change_text import NO_REROLL, OFFLINE, awaited_players, players_needed
 from demo_game.rules.palette import TEXT, Colour
 from demo_game.table.table import Phase, Table
 from demo_game.window.drawing.page import Box, Page
@@ -63,6 +63,11 @@ def choose_banner(changes: HostChanges, now: float, table: Table) -> Banner | No
         alone = ("alone", "Continue alone (C)")
         if changes.split.generation is not None:
             return Banner("alone", "Paused and split from {}", (changes.split.names,), (options, alone))
+        if changes.outage.is_offline:
+            return Banner("alone", OFFLINE, (), (alone,))
+        if changes.countdown_s is not None:
+            message = f"Waiting for {awaited}. Continuing in {changes.countdown_s} s"
+            return Banner("alone", message, names, (("wait", "Keep waiting (W)"), alone))
         if changes.chose_to_wait:
             return Banner("alone", f"Waiting for {awaited}…", names, (alone,))
         return Banner("alone", f"Waiting for {awaited} to reconnect", names, (("wait", "Wait (W)"), alone))
@@ -89,6 +94,8 @@ def banner(page: Page, context: ScreenContext, box: Box) -> bool:
         return False
     if shown.tone == "silent":
         page.redraw_in(0.1)
+    elif client is not None and client.host_changes.quorum is not None:
+        page.redraw_in(0.25)  # the countdown and the reason change without an event
     buttons = [(name, text, page.frame_context.measure(text, 15.0, False) + 32) for name, text in shown.actions]
     beside = sum(width + 10 for _, _, width in buttons)
     room = box.width - 48 - beside

@@ -313,7 +313,7 @@ class Lobby(Screen):
             case "network":
                 context.open_overlay(Network(context))
             case "wait" if client is not None:
-                client.host_changes.chose_to_wait = True
+                client.keep_waiting()
             case "alone":
                 context.open_overlay(ContinueAloneCard(context))
             case "split":

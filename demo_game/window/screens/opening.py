@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import failover
-from demo_game.play.host_change_text import WHY_WAIT, awaited_players
+from demo_game.play.host_change_text import OFFLINE, WHY_WAIT, awaited_players
 from demo_game.rules.palette import QUIET, SEATS
 from demo_game.table.table import Phase
 from demo_game.window.drawing import glyphs
@@ -64,7 +64,10 @@ class OpeningScreen(Screen):
 
     def _offer_choice(self, page: Page, lost: failover.QuorumLost, box: Box) -> None:
         names = awaited_players(lost).format(*(page.truncated(name, 16.0, 170) for name in lost.missing))
-        y = page.paragraph(f"Waiting for {names} to reconnect.", Box(box.x, box.y, box.width, 54), 16.0)
+        client = self._context.client
+        is_offline = client is not None and client.host_changes.outage.is_offline
+        reason = OFFLINE if is_offline else f"Waiting for {names} to reconnect."
+        y = page.paragraph(reason, Box(box.x, box.y, box.width, 54), 16.0)
         advice = f"{WHY_WAIT} Keep this window open to wait, or continue from this computer's copy of the game."
         page.paragraph(advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
         page.button("cancel", Box(box.x, box.bottom - 48, 250, 48), "Back to the menu")

@@ -236,7 +236,7 @@ class ContinueAloneCard(Card):
         if name == "continue" and client is not None:
             client.continue_alone()
         if name == "keep waiting" and client is not None:
-            client.host_changes.chose_to_wait = True
+            client.keep_waiting()
         self.context.back()
 
 
