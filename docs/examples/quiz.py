@@ -31,6 +31,7 @@ class Quiz(Game[Board]):
     id = "org.example.quiz"
     min_players = 1
     join_in_progress = True
+    continue_after_s = 5
 
     def setup(self, ctx: GameContext) -> Board:
         ctx.start_timer(self.next_question, SECONDS_PER_QUESTION)
@@ -57,13 +58,19 @@ class Quiz(Game[Board]):
 
 def read_answers(room: Room[Board]) -> None:
     for line in sys.stdin:
-        if room.view:
-            room.send(Quiz.answer, room.view.question, line)
+        match line.strip().lower():
+            case "alone":
+                room.continue_alone()
+            case "rejoin":
+                room.rejoin()
+            case text if room.view:
+                room.send(Quiz.answer, room.view.question, text)
 
 
 async def main(name: str, code: str | None = None) -> None:
     async with open_room(Quiz, code, name=name) as room:
         print("Room code:", room.code)
+        print("If the game pauses, type 'alone' to continue. If it splits, type 'rejoin' to give up your copy.")
         if room.phase == "lobby":
             await room.ready()
         threading.Thread(target=read_answers, args=[room], daemon=True).start()

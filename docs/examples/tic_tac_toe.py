@@ -10,7 +10,8 @@ LINES = [(0, 1, 2), (3, 4, 5), (6, 7, 8), (0, 3, 6), (1, 4, 7), (2, 5, 8), (0, 4
 
 class TicTacToe(Game[list[str]]):
     id = "org.example.tic-tac-toe"
-    max_players, max_spectators = 2, 4  # with a spectator, the match also survives a lost connection
+    max_players, max_spectators = 2, 4
+    continue_after_s = 5
 
     def setup(self, ctx: GameContext) -> list[str]:
         return list("123456789")
@@ -30,12 +31,19 @@ class TicTacToe(Game[list[str]]):
 
 def read_moves(room: Room[list[str]]) -> None:
     for line in sys.stdin:
-        room.send(TicTacToe.mark, line.strip())
+        match line.strip().lower():
+            case "alone":
+                room.continue_alone()
+            case "rejoin":
+                room.rejoin()
+            case cell:
+                room.send(TicTacToe.mark, cell)
 
 
 def main(name: str, code: str = "") -> None:
     with join_room(TicTacToe, code, name=name) if code else create_room(TicTacToe, name=name) as room:
         print("Room code:", room.code)
+        print("If the game pauses, type 'alone' to continue. If it splits, type 'rejoin' to give up your copy.")
         room.ready()
         threading.Thread(target=read_moves, args=[room], daemon=True).start()
         while room.phase != "over" and not room.is_closed:

@@ -9,6 +9,7 @@ class Bumpers(Game[model.World]):
     id = "org.example.bumpers"
     min_players = 1
     max_players = 6
+    continue_after_s = 5
     join_in_progress = True
     stop_clock_on_resume = True
     state_types = (model,)

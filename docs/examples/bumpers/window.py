@@ -53,6 +53,8 @@ def banner(room: Room[World]) -> str:
         return "The game has split. Press J to join the other side, or C to continue."
     if room.is_split:
         return "The game has split. Press J to join the other side."
+    if room.pause and room.pause.is_offline:
+        return "This computer is offline. Reconnect it, or press C to continue alone."
     if room.is_paused:
         return "Waiting for the others. Press C to continue alone."
     if room.phase == "playing":

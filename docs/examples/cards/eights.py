@@ -44,6 +44,7 @@ class Seen:
 class Eights(Game[Table]):
     id = "org.example.eights"
     min_players, max_players = 2, 4
+    continue_after_s = 5
 
     def setup(self, ctx: GameContext) -> Table:
         deck = [Card(rank, suit) for suit in SUITS for rank in range(1, 14)]

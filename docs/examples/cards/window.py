@@ -55,6 +55,8 @@ class Window:
             self.room.add_bot()
         elif key == pygame.K_c and self.room.is_paused:
             self.room.continue_alone()
+        elif key == pygame.K_j and self.room.is_split:
+            self.room.rejoin()
 
     def on_click(self, position: tuple[int, int]) -> None:
         if self.room.view is None:
@@ -92,11 +94,16 @@ class Window:
         if self.room.failures_survived:
             return "Play continues if a game crashes, or if a computer or its connection is lost."
         if self.room.survives_crash:
-            return "Play continues if a game crashes, but pauses if a computer or its connection is lost."
+            return "Play continues if a game crashes, but pauses briefly if a computer or its connection is lost."
         return ""
 
     def prompt(self) -> str:
         room = self.room
+        if room.is_split:
+            alternative = ", or C to continue" if room.is_paused else ""
+            return f"The game has split. Press J to join the other side{alternative}."
+        if room.pause and room.pause.is_offline:
+            return "This computer is offline. Reconnect it, or press C to continue alone."
         if room.is_paused:
             return "Wait for the others, or press C to continue alone."
         if room.phase == "over":

@@ -51,6 +51,7 @@ class Match:
 class Chess(Game[Match]):
     id = "org.example.chess"
     min_players, max_players, max_spectators = 2, 2, 8
+    continue_after_s = 5
     lobby_type = Club
     event_type = str
 

@@ -135,7 +135,8 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
             self.headline("The game has split.")
             self.buttons(BOARD_Y, {"Continue alone": room.continue_alone, "Join the other side": room.rejoin})
         elif room.is_paused or room.phase == "connecting":
-            self.headline("Waiting for the others.")
+            is_offline = room.pause is not None and room.pause.is_offline
+            self.headline("This computer is offline." if is_offline else "Waiting for the others.")
             self.buttons(BOARD_Y, {"Continue alone": room.continue_alone, "Leave": self.leave})
         elif room.is_split:
             self.headline("The game has split.")

@@ -65,6 +65,9 @@ class Report:
     is_host: bool
     voters: int
     failures_survived: int | None
+    generation: str = ""
+    would_continue: bool = False
+    """Whether the member would continue by itself if its partner were lost now."""
 
 
 class Observer:

@@ -29,10 +29,22 @@ async def publish_status(member):
     published = None
     with suppress(failover.Closed):
         while True:
+            if hasattr(member, "check_open"):
+                member.check_open()  # after a rejoin, the next member writes the same file
             status = member.status()
             name = next((each.name for each in status.members if each.member == member.id), "")
             voters = sum(each.votes for each in status.members)
-            report = Report(os.getpid(), name, member.is_host, voters, status.failures_survived)
+            outages = getattr(getattr(member, "_parts", None), "outages", None)  # older releases lack it
+            would_continue = bool(status.host and outages and outages._silence_s() is not None)
+            report = Report(
+                os.getpid(),
+                name,
+                member.is_host,
+                voters,
+                status.failures_survived,
+                status.generation.hex(),
+                would_continue,
+            )
             if report != published:
                 temporary.write_text(json.dumps(asdict(report)), encoding="utf-8")
                 temporary.replace(path)

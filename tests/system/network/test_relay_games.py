@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import re
 import shutil
-import subprocess
-import sys
 import time
 from contextlib import ExitStack
 from pathlib import Path
@@ -16,12 +13,11 @@ from demo_game.play import journal
 from demo_game.play.network_text import ONLY_LINK
 from demo_game.showcase.verdict import judge
 from failover import sidecar
-from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Router
 from tests.system.network.support.miniupnpd import miniupnpd
+from tests.system.network.support.program import Program
 from tests.system.network.support.relayed_cluster import RelayProcess
-from tests.system.processes.support.sidecars import game_environment
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
@@ -82,38 +78,6 @@ asyncio.run(main())
 """
 
 
-class Program:
-    """A Python program in one home, whose output is collected in a file."""
-
-    def __init__(self, place, output: Path, arguments, environment) -> None:
-        self._output = output
-        with output.open("w") as file:
-            self.process = subprocess.Popen(
-                [*place.prefix, sys.executable, "-u", *arguments],
-                cwd=ROOT,
-                env=game_environment() | {"COLUMNS": "200"} | environment,
-                stdin=subprocess.PIPE,
-                stdout=file,
-                stderr=file,
-                text=True,
-            )
-
-    @property
-    def output(self) -> str:
-        return self._output.read_text(errors="replace")
-
-    def expect(self, pattern: str) -> re.Match[str]:
-        return wait_for(lambda: re.search(pattern, self.output), lambda: f"{pattern!r} in {self.output[-2000:]}")
-
-    def type(self, line: str) -> None:
-        print(line, file=self.process.stdin, flush=True)
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        self.process.stdin.close()
-
-
 class Internet:
     """Three homes, and a relay that requires an access key."""
 
@@ -125,7 +89,9 @@ class Internet:
 
     def run(self, home: int, *arguments: str, **environment: str) -> Program:
         self._started += 1
-        program = Program(self.places[home], self.folder / f"output-{self._started}", arguments, environment)
+        program = Program(
+            self.places[home].prefix, self.folder / f"output-{self._started}", arguments, environment
+        )
         self._stack.callback(program.kill)
         return program
 

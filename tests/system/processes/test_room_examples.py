@@ -70,7 +70,7 @@ def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(termin
     (program,) = blocks("README.md")
     prefixes = ("failover.http", "failover.rooms.guests", "segno")
     report = f"print([name for name in list(sys.modules) if name.startswith({prefixes})])"
-    game = terminals(f"{program}            {report}\n")
+    game = terminals(f"{program}        {report}\n")
     game.gather("Ada")
     game.type(0, "50")
     assert game.expect(0, r"^\[.*")[0] == "[]"

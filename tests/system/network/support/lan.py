@@ -27,6 +27,7 @@ class Lan:
         """The bridge's own namespace, which keeps this computer's network unaffected."""
         self.namespaces: list[str] = []
         self.addresses = [f"10.77.0.{number}" for number in range(1, size + 1)]
+        self._unused = iter(range(size + 1, 255))
 
     def open(self) -> None:
         """Create the namespaces and connect them to the bridge."""
@@ -57,6 +58,11 @@ class Lan:
     def mend(self, number: int) -> None:
         """Undo `cut`."""
         ip(self._switch, f"link set port{number} up")
+
+    def change_address(self, number: int) -> None:
+        """Give a member an address that has not been used, as a DHCP server may after a reconnection."""
+        self.addresses[number] = f"10.77.0.{next(self._unused)}"
+        ip(self.namespaces[number], "addr flush dev eth0", f"addr add {self.addresses[number]}/24 dev eth0")
 
     def drop_outgoing(self, number: int) -> None:
         """Drop all packets that a member sends, by means of blackhole routes. The member still receives
