@@ -368,3 +368,9 @@ async def test_a_rolling_restart_grows_the_group_and_rotates_its_secret(world):
     await whole(machines)
     assert machines.running[4].member.state == (b"kept",)
     assert not any(each.member.status().other_cluster for each in machines.running.values())
+
+
+async def test_a_group_never_continues_alone_after_a_delay(world):
+    machines = await started(world)
+    with pytest.raises(failover.UsageError, match="cannot be used in a Group"):
+        machines.running[0].member.watch_outages(continue_after_s=5)

@@ -205,6 +205,21 @@ async def test_the_option_is_off_by_default(party):
     assert (ada.room.pause.is_offline, ben.room.pause.is_offline) == (True, False)
 
 
+async def test_keep_waiting_cancels_one_countdown(party):
+    ada, ben = await party.match(Impatient, TWO)
+    watch = ben.room._link.member.watch_outages(continue_after_s=AFTER_S)
+    ada.turn_wifi_off()
+    await trio.sleep(3)
+    assert watch.continues_in_s == pytest.approx(3, abs=0.2)
+    watch.keep_waiting()
+    await check_waits(ben)
+    ada.turn_wifi_on()
+    await check_reunion(ada, ben)
+    ada.turn_wifi_off()
+    with trio.fail_after(AFTER_S + 2):
+        await ben.room.send(Diary.write, "alone")
+
+
 async def test_a_computer_that_was_asleep_waits(party):
     ada, ben = await party.match(Impatient, TWO)
     party.air.cut.add(ada.transport.address)

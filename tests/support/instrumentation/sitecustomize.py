@@ -19,6 +19,7 @@ PUBLISH_INTERVAL_S = 0.1
 GAME_SECRET = bytes(range(32))
 
 original_init = failover.Member.__init__
+original_watch_outages = getattr(failover.Member, "watch_outages", None)  # older releases lack it
 original_bind = socket.socket.bind
 original_token_bytes = secrets.token_bytes
 
@@ -57,6 +58,11 @@ def init_and_publish(member, *args, **kwargs):
     trio.lowlevel.spawn_system_task(publish_status, member)
 
 
+def watch_with_long_countdown(member, *, continue_after_s=None):
+    """A busy computer must not fork a game, or end a countdown before the test has reacted to it."""
+    return original_watch_outages(member, continue_after_s=continue_after_s and 300)
+
+
 def fixed_game_secret(size=None):
     """Hexhold derives the map and all dice from its players' 32-byte secrets. Shorter tokens name files."""
     return GAME_SECRET if size == len(GAME_SECRET) else original_token_bytes(size)
@@ -77,3 +83,5 @@ if os.environ.get(RELAXED_VARIABLE):
     failover.Settings.__init__ = relaxed_settings_init
     # A process that is descheduled during a snapshot would warn about it. Unit tests cover that in virtual time.
     machine_calls.CHUNK_BUDGET_S = machine_calls.VERY_SLOW_CHUNK_S = 10.0
+    if original_watch_outages is not None:
+        failover.Member.watch_outages = watch_with_long_countdown

@@ -13,7 +13,7 @@ from tests.system.processes.support.hexhold_terminal import Terminal
 
 
 @pytest.fixture
-def players(tmp_path, observer):
+def players(tmp_path, observer, relaxed_timing):
     """Ada and Ben in a match. Ben has lost power, and Ada has continued alone and surrendered (a move)."""
     ada, ben = Terminal(tmp_path, "Ada"), Terminal(tmp_path, "Ben")
     try:

@@ -189,7 +189,7 @@ def test_host_that_is_cut_off_from_the_network_is_replaced_and_rejoins(screen: S
         lan.cut(names.index(host.name))
         for window in left:
             moved_from(host, window, cut_at)
-        host.sees_words(" to reconnect")
+        host.sees_words("This computer is offline")
         assert host.table["banner"][0] == "alone" and not host.table["is_host"]
         lan.mend(names.index(host.name))
         host.see(lambda f: f["table"]["banner"][:1] != ["alone"] or None, "a quorum")
@@ -272,7 +272,9 @@ def test_one_of_two_players_plays_on_after_a_crash_but_is_asked_after_a_power_cu
     host = host_of(windows)
     other = next(window for window in windows if window is not host)
     host.lose_power()
-    other.sees_words(f"Waiting for {host.name} to reconnect")
+    other.sees_words(f"Waiting for {host.name}. Continuing in")
+    other.click("wait")
+    other.sees_words(f"Waiting for {host.name}…")
     assert other.table["banner"][0] == "alone"
     turn = other.table["turn"]
     if other.table["seat"] == other.table["place"]:

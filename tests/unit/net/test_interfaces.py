@@ -154,3 +154,28 @@ def test_phones_are_given_the_routed_address_if_listing_fails(monkeypatch):
     monkeypatch.setattr(psutil, "net_if_addrs", Mock(side_effect=OSError(6, "Device not configured")))
     monkeypatch.setattr(interfaces, "routed_ips", lambda _: ["192.168.1.5"])
     assert interfaces.lan_ips() == ["192.168.1.5"]
+
+
+@pytest.mark.parametrize("platform", ["win32", "darwin"])
+def test_a_computer_without_wifi_has_no_lan_despite_its_other_interfaces(adapters, monkeypatch, platform):
+    del adapters["eth0"]
+    adapters |= {"en0": adapter("192.168.1.5"), "docker0": adapter("172.17.0.1"), "utun3": adapter("100.64.0.1")}
+    monkeypatch.setattr(interfaces, "sys", SimpleNamespace(platform=platform))
+    monkeypatch.setattr(interfaces, "routed_ips", lambda families: [])
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_: [])
+    assert interfaces.list_networks().has_lan
+    if platform == "win32":
+        stats = {name: SimpleNamespace(isup=name != "en0") for name in adapters}
+        monkeypatch.setattr(psutil, "net_if_stats", lambda: stats)
+    else:
+        adapters["en0"] = [SimpleNamespace(family=socket.AF_INET6, address="fe80::1%en0", netmask=None, ptp=None)]
+    assert not interfaces.list_networks(is_uncached=True).has_lan
+
+
+def test_a_peer_is_local_unless_it_is_behind_the_internet_or_a_vpn(adapters):
+    ipv6 = SimpleNamespace(family=socket.AF_INET6, address="2a00:1:2:3::5", netmask=None, ptp=None)
+    adapters["eth0"] = [*adapter("192.168.1.5"), ipv6]
+    peers = ["192.168.1.6", "2a00:1:2:3::6", "10.8.0.2", "2a00:1:2:4::6", "11.0.0.1"]
+    assert list(filter(interfaces.list_networks().is_local, peers)) == peers[:3]
+    adapters["wg0"] = adapter("10.8.0.1")
+    assert list(filter(interfaces.list_networks().is_local, peers)) == peers[:2]

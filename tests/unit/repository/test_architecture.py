@@ -50,6 +50,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.net.interfaces",
         "failover.net.rate_limit",
         "failover.node.bootstrap.archives",
+        "failover.node.recovery.outage_watch",
         "failover.node.recovery.replay",
         "failover.node.runtime.loop_thread",
         "failover.node.runtime.trio_tools",

@@ -122,6 +122,29 @@ async def test_a_member_that_is_cut_off_never_shows_an_older_view(wifi):
     assert (await ann.post("ping"))["is_paused"]
 
 
+async def test_a_guest_learns_why_the_game_is_interrupted(wifi):
+    laptops, guests = await match(wifi, 2)
+    first, second = (each.room._link.name for each in laptops)
+
+    async def interruptions():
+        await trio.sleep(10)
+        return [(await guest.poll())["interruption"] for guest in guests]
+
+    for guest, laptop in zip(guests, laptops, strict=True):
+        guest.laptop = laptop
+    assert await interruptions() == ["", ""]
+    laptops[0].turn_wifi_off()
+    assert await interruptions() == [
+        f"The game is paused: {first}'s computer is offline.",
+        f"The game is paused: waiting for {first} to reconnect.",
+    ]
+    for guest in guests:
+        await guest.laptop.room.continue_alone()
+        await guest.move("say", word="one")
+    laptops[0].turn_wifi_on()
+    assert (await interruptions())[0].startswith(f"The game has split: {second} continued separately.")
+
+
 async def test_losing_a_member_disconnects_no_guest_but_locking_a_phone_does(wifi):
     (first, second, _), (ann, bob) = await match(wifi, 3)
     await first.crash()

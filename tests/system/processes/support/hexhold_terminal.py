@@ -65,6 +65,8 @@ class Terminal:
         wait_for(is_applied, lambda: f"{command} after {self.output[-3_000:]}")
 
     def continue_alone(self) -> None:
+        self.sees("Waiting for .* to reconnect")
+        self.type("wait")
         self.sees("type  alone  to continue")
         self.type("alone anyway")
         self.sees("You are continuing alone")

@@ -136,7 +136,7 @@ class Member:
     def state(self) -> Table:
         return self.cluster.table
 
-    async def request(self, body: bytes) -> bytes:
+    async def request(self, body: bytes, timeout_s=None, *, key=None) -> bytes:
         request = Request(self.cluster, self.id, body)
         self.cluster.waiting.append(request)
         await request.done.wait()

@@ -24,7 +24,7 @@ from tests.unit.demo_game.support.scenes import member_id, met, played, table_of
 
 OTHER = met(1, "Ben").generation
 SUPERSEDED = failover.Stopped(failover.Superseded("moving"))
-REJOINED = failover.Rejoined(OTHER, OTHER, 2, "left.jsonl")
+REJOINED = failover.Rejoined(OTHER, OTHER, 2, "left.jsonl", had_play=True)
 DISCARDED = "You joined the other game. 2 moves were discarded and saved in left.jsonl"
 SPLIT = "The game has split: Ben continued separately."
 

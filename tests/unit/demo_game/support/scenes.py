@@ -20,7 +20,7 @@ import failover
 from demo_game.client.attack_queue import AttackQueue, NewDice
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import opening_error
-from demo_game.client.host_changes import HostChange, HostChanges
+from demo_game.client.host_changes import HostChange, HostChanges, Outage
 from demo_game.play.home_folder import STORAGE
 from demo_game.play.network_text import ONLY_LINK, TWO_COMPUTERS, TWO_UNPROTECTED
 from demo_game.play.recorder import GameRecorder
@@ -86,6 +86,9 @@ class Played:
     attacks: AttackQueue = field(default_factory=lambda: AttackQueue(lambda: None))
     recorder: GameRecorder = field(default_factory=GameRecorder)
     used: int = 15_000
+
+    def keep_waiting(self) -> None:
+        self.host_changes.chose_to_wait = True
 
     def used_ms(self, now: float) -> int:
         return self.used
@@ -354,6 +357,11 @@ def shots() -> Iterator[Shot]:
     two.host_changes.quorum = failover.QuorumLost(1, 2, ("Björn",))
     yield "banner-alone", at(Board, two)
     yield "continue-alone", at(Board, two, ContinueAloneCard)
+    for name, outage in {"countdown": Outage(continues_in_s=4), "offline": Outage(is_offline=True)}.items():
+        pair = played(table_of(2, 20))
+        pair.host_changes.quorum = two.host_changes.quorum
+        pair.host_changes.on_outage(outage)
+        yield f"banner-outage-{name}", at(Board, pair)
     eight = played(full)
     eight.host_changes.quorum = failover.QuorumLost(2, 5, ("Wilhelmina Fotheringham", "Dora", "Emil"))
     yield "banner-alone-eight", at(Board, eight)

@@ -12,7 +12,7 @@ import pytest
 
 import failover
 from demo_game.client.error_text import sentence
-from demo_game.client.host_changes import HostChanges
+from demo_game.client.host_changes import HostChanges, Outage
 from demo_game.play.host_change_text import awaited_players
 from demo_game.rules import balance, rules
 from demo_game.rules.bots import Skill, decide
@@ -393,6 +393,20 @@ def test_unresponsive_host_banner_is_delayed_and_quorum_loss_banner_is_red() -> 
     story.on_event(failover.QuorumRegained(), table, 11.0)
     story.on_status(status_of(table), 11.0, 11.0)
     assert choose_banner(story, 11.1, table) is None
+
+
+def test_the_pause_banner_follows_the_reason_and_the_missing_players() -> None:
+    changes, table = HostChanges(), table_of(2, 3)
+    changes.on_event(failover.QuorumLost(1, 5, ("Ada", "Ben", "Cyn", "Dev")), table, 0.0)
+
+    def text_with(outage):
+        changes.on_outage(outage)
+        return choose_banner(changes, 1.0, table).text
+
+    assert text_with(Outage()) == "Waiting for 2 players to reconnect"
+    assert text_with(Outage(("Ada", "Ben", "Cyn"))) == "Waiting for 1 player to reconnect"
+    assert text_with(Outage(("Ada",), continues_in_s=3.2)) == "Waiting for Ada. Continuing in 4 s"
+    assert text_with(Outage(("Ada",), is_offline=True)).startswith("This computer is offline.")
 
 
 def test_a_status_requested_before_a_migration_does_not_hide_the_new_host() -> None:
