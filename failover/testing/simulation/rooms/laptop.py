@@ -11,11 +11,11 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import trio
 
-from failover.errors import Superseded
+from failover.errors import NotAdmitted, Superseded
 from failover.member import Member, open_member
 from failover.node.runtime.surroundings import Surroundings
 from failover.rooms import saved
@@ -86,6 +86,8 @@ class Laptop(Computer):
     def ended(self, error: BaseException | None) -> None:
         """See `Computer.ended`."""
         self._check_deletion()
+        if isinstance(error, NotAdmitted) and not self.has_saved_room:
+            self.is_gone = True  # the room can fill up while a failed join is being repeated
         super().ended(error)
 
     def _check_deletion(self, *, is_replaced: bool = False) -> None:
@@ -97,7 +99,7 @@ class Laptop(Computer):
             return
         self._saved = None
         if self.party.scenario.splits:
-            self.party.ledger.given_up.add(node.engine.generation)
+            self.party.ledger.give_up(node.engine.generation, cast(AuditedMachine, node.replica.machine).moves)
         elif not self.is_gone:
             membership = core_of(node).log.membership
             assert membership is not None

@@ -35,6 +35,11 @@ class Ledger:
         self.snapshots: dict[bytes, frozenset[str]] = {}
         """The moves that each snapshot includes, by its hash."""
 
+    def give_up(self, generation: bytes, moves: set[str]) -> None:
+        """Record a player's consent to lose a copy. Its `moves` may all be older than its generation."""
+        self.given_up.add(generation)
+        self.generations[generation] |= moves
+
     def must_survive(self) -> set[str]:
         """Return the confirmed moves that no player has agreed to lose."""
         return self.confirmed.difference(*(self.generations[each] for each in self.given_up))

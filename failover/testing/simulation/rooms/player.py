@@ -5,13 +5,14 @@ from __future__ import annotations
 import reprlib
 from collections.abc import Callable
 from random import Random
-from typing import Any
+from typing import Any, cast
 
 import trio
 
 from failover.rooms.reply import Reply
 from failover.rooms.room import Room
 from failover.rooms.session.session import Session
+from failover.testing.simulation.rooms.ledger import AuditedMachine
 from failover.testing.simulation.rooms.party import Act, Party
 
 ACT_EVERY_S = (0.1, 0.5)
@@ -48,7 +49,8 @@ class TracedRoom(Room[Any]):
         self._trace("calls rejoin()")
         member = self._link.member
         if member is not None and self.is_split:
-            self._party.ledger.given_up.add(member.status().generation)
+            machine = cast(AuditedMachine, member._parts.replica.machine)
+            self._party.ledger.give_up(member.status().generation, machine.moves)
         return super().rejoin()
 
     def _trace(self, line: str) -> None:
