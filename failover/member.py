@@ -477,6 +477,9 @@ class Member(Generic[View]):
 
         Canceling the call does not undo the recovery.
 
+        A member that lost its host while rejoining has no state. With `accept_loss`, it stops with `Superseded`
+        instead, and continues the game that it had before once it is reopened.
+
         Args:
             accept_loss: Continue even if this member knows that committed commands will be lost. Show the players
                 the result of `loss()` first.
@@ -492,6 +495,8 @@ class Member(Generic[View]):
             LossNotAccepted: Committed commands would be lost, and `accept_loss` is false. The call had no effect.
         """
         self._lifecycle.check_open()
+        if accept_loss and self._parts.generations.fall_back():
+            return self.loss()
         loss = self._parts.generations.begin(accept_loss=accept_loss, give_up=give_up)
         with trio.move_on_after(self._settings.request_timeout_s):
             while not self.is_host:

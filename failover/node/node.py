@@ -209,10 +209,11 @@ class Node:
     async def _wait_for_state(self) -> None:
         """Wait until this member has received and applied the log up to the entry that admitted it.
 
-        Raises Unreachable if replication makes no progress for `FIRST_STATE_S` seconds.
+        Raises Unreachable if a newcomer's replication makes no progress for `FIRST_STATE_S` seconds.
         """
         replica, lifecycle, me = self.parts.replica, self.parts.lifecycle, self.parts.context.me
         until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
+        is_returning = self.parts.startup.rejoined is not None and not self.parts.startup.is_group
         while replica.cluster_info is None or me not in replica.cluster_info.members:
             if isinstance(lifecycle.error, Superseded):
                 return  # the application handles this as a `Stopped` event, and reopens the member
@@ -222,11 +223,13 @@ class Node:
                 remedy = "join as a new member" if self.parts.startup.is_group else "ask for a new ticket"
                 raise NotAdmitted(f"this member was removed before it received the state of the game; {remedy}")
             lifecycle.check_open()
+            if is_returning and (self.parts.engine.view.quorum_loss or trio.current_time() > until):
+                return  # the application handles this like any other pause
             with trio.move_on_after(FIRST_STATE_POLL_S):
                 await lifecycle.changed.park()
             if replica.applied_index > applied or self.parts.loop.with_peers(lambda peers, _: peers.is_receiving):
                 until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
-            elif trio.current_time() > until:
+            elif trio.current_time() > until and not is_returning:
                 raise Unreachable(
                     "this member was admitted, but its download of the game state stalled for "
                     f"{FIRST_STATE_S:g} s; open the same storage file again to resume"

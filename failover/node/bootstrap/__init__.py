@@ -10,6 +10,7 @@ The storage takes precedence over the arguments, so a program can pass the same 
     a cluster       any          resume, without waiting for the network               startup
     a cluster       new ticket   fetch the current secrets, then resume                join_client
     a rejoin plan   any          join the other generation, then discard the old log   rejoin
+    "fall back"     any          continue alone from the log before the last rejoin    fallback
     no cluster      ticket       ask the ticket's contacts for admission               join_client
     no cluster      create=True  create a cluster with this member as its only voter   startup
     no cluster      group        create a cluster together, or obtain a ticket         group_contact

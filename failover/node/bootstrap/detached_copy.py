@@ -10,7 +10,7 @@ game, they are therefore forks of one cluster, and the usual rule brings them to
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from cryptography.hazmat.primitives.hashes import SHA256
@@ -35,6 +35,7 @@ from failover.state.log_records import (
     NewSecrets,
     OpenInvite,
     SystemCommand,
+    TermEnd,
     is_app_command,
 )
 from failover.state.replica import Replica
@@ -57,25 +58,32 @@ def copy_detached(source: Storage, target: Storage, generation: Generation, entr
     entries = tuple(keys.in_entry(entry) for entry in stored.entries if entry.index > snapshot_index)
     target.write((Write(number=1, entries=entries),))
 
-    replica = _replayed(target)
-    # A member's requests are ignored if its incarnation is lower than that of its earlier requests.
-    target.begin_incarnation(replica.client_sessions.session_of(identity.member))
     for key in (NOTE_KIND, NOTE_APPLICATION):
         target.set_note(key, source.get_note(key) or b"")
+    replica = fork_stored(target, term_ends(stored), entropy)
+    # A member's requests are ignored if its incarnation is lower than that of its earlier requests.
+    target.begin_incarnation(replica.client_sessions.session_of(identity.member))
+
+
+def fork_stored(storage: Storage, terms: Sequence[TermEnd], entropy: Entropy) -> Replica:
+    """Append the entry with which a storage's member continues alone, and return the state before that entry."""
+    identity = storage.identity()
+    replica = _replayed(storage)
     info = replica.cluster_info
-    assert info is not None
+    assert identity is not None and info is not None
     # A witness, or a member that never received its own admission, can only wait for the others' copies.
-    if identity.member in info.members and source.get_note(NOTE_KIND) != WITNESS:
-        terms = tuple(term_ends(stored)[:TERMS_MAX])
-        parent = Ancestor(info.generation, replica.applied_index, terms)
+    if identity.member in info.members and storage.get_note(NOTE_KIND) != WITNESS:
+        parent = Ancestor(info.generation, replica.applied_index, tuple(terms[:TERMS_MAX]))
         record = NewGeneration(Generation(entropy(GENERATION_SIZE)), identity.member, parent)
-        term = Term(stored.hard_state.term + 1)
+        hard_state = storage.load().hard_state
+        term = Term(hard_state.term + 1)
         alone = Membership(frozenset({identity.member}))
         fork = Entry(LogIndex(parent.index + 1), term, RECORDS.encode(record), alone)
-        target.write((Write(number=2, hard_state=replace(stored.hard_state, term=term), entries=(fork,)),))
+        storage.write((Write(number=2, hard_state=replace(hard_state, term=term), entries=(fork,)),))
         info = info.after_fork(record)
     known = JoinAccepted(info.secrets, info.generation, (), info.version, info.level)
-    target.set_note(NOTE_CLUSTER, WIRE.encode(known))
+    storage.set_note(NOTE_CLUSTER, WIRE.encode(known))
+    return replica
 
 
 def _replayed(storage: Storage) -> Replica:

@@ -31,6 +31,7 @@ from failover.ids import Generation, LogEnd, LogIndex, Term, immutable
 from failover.messages import WIRE, JoinAccepted, JoinAsWitness, JoinRequest, RejoinAccepted, RejoinRequest
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import CONTACTS_MAX, Contact
+from failover.node.bootstrap.fallback import NOTE_FALL_BACK_NOW, NOTE_FALLBACK, encode_history, restore_history
 from failover.node.bootstrap.history_notes import (
     NOTE_DEPARTURES,
     NOTE_GIVEN_UP,
@@ -224,11 +225,28 @@ async def rejoin(
         NOTE_TERMS: None,
         NOTE_ONLY_COPY: os.fsencode(Path(report.archive).name),
     }
+    # A partial download must not replace the fallback, and a custom storage may hold only small records.
+    if report.archive and not is_group and not _is_downloading(storage):
+        notes[NOTE_FALLBACK] = encode_history(storage)
     if report.kept_in:
         storable = replace(report, kept_in=_as_utf8(report.kept_in), archive=_as_utf8(report.archive))
         notes[NOTE_DISCARDED] = _REPORT_CODEC.encode(storable)
     storage.begin_anew(HardState(term, None, before.promise_ceiling_s), notes)
     return accepted, report
+
+
+def fall_back_if_asked(storage: Storage, entropy: Entropy) -> None:
+    """Abandon an unfinished rejoin if `continue_alone` has asked for that. See `fallback`."""
+    if abandoned := storage.get_note(NOTE_FALL_BACK_NOW):
+        past = abandoned + (storage.get_note(NOTE_PAST_GENERATIONS) or b"")
+        notes = dict.fromkeys((NOTE_VOTES_FROM, NOTE_LAST_MOVE, NOTE_TERMS, NOTE_DISCARDED))
+        restore_history(storage, notes | {NOTE_PAST_GENERATIONS: past}, entropy)
+
+
+def _is_downloading(storage: Storage) -> bool:
+    """Return whether the log ends before this member's latest admission."""
+    ends = term_ends(storage.load())
+    return not ends or ends[0].last_index < int(storage.get_note(NOTE_VOTES_FROM) or 0)
 
 
 def _covers_log(plan: Rejoin, storage: Storage) -> bool:
@@ -251,9 +269,9 @@ def _departures(storage: Storage, left: Generation) -> tuple[LogEnd, ...]:
     earlier = stored_log_ends(storage, NOTE_DEPARTURES)
     identity = storage.identity()
     assert identity is not None
-    ends = term_ends(storage.load())
-    if not ends or ends[0].last_index < int(storage.get_note(NOTE_VOTES_FROM) or 0):
+    if _is_downloading(storage):
         return earlier  # during an earlier stay, this member may have acknowledged entries that it now lacks
+    ends = term_ends(storage.load())
     return (*earlier, LogEnd(identity.member, left, ends[0].term, ends[0].last_index))
 
 
@@ -298,11 +316,13 @@ def only_copy(storage: Storage) -> Path | None:
     return path.with_name(os.fsdecode(name)) if name and isinstance(path, Path) else None
 
 
-def finish_rejoin(storage: Storage, archive: Path) -> None:
-    """Record that the storage holds the game again, so that the result of `only_copy` is no longer needed."""
+def finish_rejoin(storage: Storage, archive: Path | None) -> None:
+    """Record that the storage holds the game again, so that it needs neither `only_copy` nor the fallback."""
     from failover.node.bootstrap import archives  # noqa: PLC0415
 
-    archives.unmark_only_copy(archive)
+    if archive is not None:
+        archives.unmark_only_copy(archive)
+    storage.set_note(NOTE_FALLBACK, b"")
     storage.set_note(NOTE_ONLY_COPY, b"")
 
 

@@ -38,7 +38,7 @@ from failover.node.bootstrap.join_client import (
     ticket_for_refresh,
     ticket_note,
 )
-from failover.node.bootstrap.rejoin import rejoin, stored_rejoin, stored_report
+from failover.node.bootstrap.rejoin import fall_back_if_asked, rejoin, stored_rejoin, stored_report
 from failover.node.bootstrap.relay_choice import RelayOptions, choose_relay, store_relay
 from failover.node.bootstrap.storage_copies import NOTE_INCARNATIONS, mark_copy, read_incarnations, refuse_copy
 from failover.node.discovery.dns_cache import DnsCache
@@ -263,6 +263,7 @@ async def open_identity(
     ).sanitized()
     if start.ticket is None and storage.get_note(NOTE_CLUSTER) is None:
         _create_cluster(storage, identity, info, start.promise_ceiling_s, surroundings.entropy)
+    fall_back_if_asked(storage, surroundings.entropy)
     known, rejoined = known_cluster(storage), None
     has_joined = known is None
     relay, is_relay_kept = await choose_relay(

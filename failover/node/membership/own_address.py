@@ -119,7 +119,10 @@ class OwnAddress:
                 await self._context.lifecycle.changed.park()
                 continue
             info, self._mapping_changed = self.info(), trio.Event()
-            if cluster_info.members[self._context.me] != info and self._announcements.take(self._clock()):
+            published = cluster_info.members[self._context.me]
+            if all(ip_of(each).is_loopback for each in self._local):
+                info = _with_last_addresses(info, published)
+            if published != info and self._announcements.take(self._clock()):
                 with suppress(FailoverError), trio.move_on_after(ANNOUNCE_S):
                     await self._requests.act(UpdateAddresses(info))
                 await trio.sleep(RETRY_DELAY_S)
@@ -162,6 +165,12 @@ class OwnAddress:
     def _advertise(self) -> None:
         addresses = (*self._mapped, *self._local)
         self._context.loop.with_peers(lambda peers, now: peers.set_addresses(addresses, now))
+
+
+def _with_last_addresses(info: MemberInfo, published: MemberInfo) -> MemberInfo:
+    """Keep the published addresses of a computer that is offline, because it will probably get them back."""
+    last = [str(each) for each in published.parsed_addresses() if not ip_of(each).is_loopback]
+    return replace(info, addresses=tuple(dict.fromkeys((*info.addresses, *last)))[:ADDRESSES_MAX])
 
 
 def _create_mapper(context: NodeContext, transport: Transport, on_change: Callable[[], None]) -> PortMapper | None:

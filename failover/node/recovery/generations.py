@@ -24,9 +24,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from failover.errors import LossNotAccepted, Refused
+from failover.errors import LossNotAccepted, Refused, Superseded
 from failover.events import GenerationBegan
 from failover.ids import GENERATION_SIZE, Generation, LogEnd, LogIndex, MemberId, Term
+from failover.node.bootstrap.fallback import NOTE_FALL_BACK_NOW, NOTE_FALLBACK
 from failover.node.bootstrap.history_notes import (
     LOG_ENDS_MAX,
     NOTE_DEPARTURES,
@@ -140,6 +141,7 @@ class Generations:
         self._departures = stored_log_ends(context.storage, NOTE_DEPARTURES)
         self._given_up = stored_log_ends(context.storage, NOTE_GIVEN_UP)
         self._only_copy = only_copy(context.storage)
+        self._has_fallback = bool(context.storage.get_note(NOTE_FALLBACK))
         self._readmitted_at = int(context.storage.get_note(NOTE_VOTES_FROM) or 0)
         self._replica.on_fork = self._record_fork
 
@@ -186,6 +188,29 @@ class Generations:
             return status is KeyStatus.NEW and (caller.member, key) not in keys
 
         return self._requests.unseen(is_missing)
+
+    def fall_back(self) -> bool:
+        """If the host was lost during a rejoin, stop in order to continue the old history, and return True."""
+
+        def stop_if_stranded(core: Core, now: float) -> bool:
+            view = core.view()
+            is_stranded = (
+                core.log.last_index < self._readmitted_at and view.leader is None and bool(view.quorum_loss)
+            )
+            if is_stranded:
+                self._engine.stop()
+            return is_stranded
+
+        if not self._has_fallback or self.is_switching or not self._engine.with_core(stop_if_stranded):
+            return False
+        self.is_leaving = True
+        error = Superseded(
+            "this member stopped in order to continue the game that it had before rejoining; open the same "
+            "storage file again"
+        )
+        note = partial(self._context.storage.set_note, NOTE_FALL_BACK_NOW, self._engine.generation)
+        self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
+        return True
 
     def begin(self, *, accept_loss: bool, give_up: Sequence[LogEnd] = ()) -> Loss:
         """Start a new generation (branch of the cluster's history) with this member as the only voter.
@@ -242,13 +267,16 @@ class Generations:
 
     async def finish_rejoin(self) -> None:
         """Wait until this member has the game that it rejoined, and then stop protecting its archive."""
-        if self._only_copy is None:
+        if self._only_copy is None and not self._has_fallback:
             return
         while self._replica.applied_index < self._readmitted_at:
             await self._context.lifecycle.changed.park()
+        if self.is_leaving:
+            return
         # The writer runs this job after it has stored the entries.
         self._engine.writer.run(partial(finish_rejoin, self._context.storage, self._only_copy), lambda _: None)
         self._only_copy = None
+        self._has_fallback = False
 
     def _record_fork(self, record: NewGeneration) -> None:
         parent = record.parent

@@ -128,6 +128,7 @@ class OutageWatch:
                 self.keep_waiting()
             polled_at = now
             self._record_contact()
+            self._extend_offline_period()
             self._check_relay()
             if self.continues_in_s == 0:
                 self._continue_alone()
@@ -169,6 +170,13 @@ class OutageWatch:
             self._listed_at = -math.inf  # it may be reached through a network that has just come up
         if partner is not None:
             self._path = self._engine.with_peers(lambda peers, _: peers.path_to(partner))
+
+    def _extend_offline_period(self) -> None:
+        """Make sure that a connection which comes and goes between two polls does not count as being back."""
+        now = self._clock()
+        if self.is_offline and now - self._contact_at > POLL_S:
+            self._offline_since = now
+            self.keep_waiting()
 
     async def _check_networks(self) -> None:
         now = self._clock()

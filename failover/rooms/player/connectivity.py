@@ -53,7 +53,7 @@ class Connectivity:
         """Handle one of the member's events."""
         match event:
             case failover.QuorumLost():
-                self._pause(member.missing_voters or event.missing)
+                self._pause(member.missing_voters or event.missing or self._last_met)
             case failover.QuorumRegained():
                 self._resume()
             case failover.HostChanged():
@@ -76,7 +76,7 @@ class Connectivity:
 
     def on_slow_rejoin(self) -> None:
         """Report a pause while the member is waiting to be admitted to the other copy of the game."""
-        if self.paused is None:
+        if self.paused is None or not _is_plain_wait(self.paused):
             self._pause(self._last_met)
 
     async def rejoin(self, generation: Generation, member: Member[RoomView]) -> None:
@@ -93,10 +93,10 @@ class Connectivity:
         changed_s = 0.0
         while True:
             await trio.sleep(PAUSE_POLL_S)
-            if self.paused is None or not member.missing_voters:
+            if self.paused is None:
                 changed_s = 0.0
                 continue
-            paused = self._describe(member.missing_voters)
+            paused = self._describe(member.missing_voters or self.paused.missing)
             # A pause that is just ending looks like a plain wait for a moment, which is not worth a message.
             may_be_ending = _is_plain_wait(paused) and not _is_plain_wait(self.paused)
             changed_s = changed_s + PAUSE_POLL_S if may_be_ending else 0.0

@@ -183,10 +183,7 @@ class Session:
     async def _reopen(self, stack: AsyncExitStack) -> Member[RoomView]:
         ticket = self._fresh_ticket
         self._fresh_ticket = None
-        try:
-            return await open_room_member(stack, self._options, self.link, self.slot.path, ticket)
-        except failover.Unreachable:  # the connection was lost during the download, so wait as in any other pause
-            return await open_room_member(stack, self._options, self.link, self.slot.path, None)
+        return await open_room_member(stack, self._options, self.link, self.slot.path, ticket)
 
     def _on_event(self, event: failover.Event) -> None:
         self.link.on_event(event)

@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from failover import Refused, StorageCorrupt
-from failover.node.bootstrap import archives
+from failover.node.bootstrap import archives, fallback
 from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, Split, saved, saved_rooms, timer
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
@@ -128,6 +128,7 @@ async def test_the_copy_of_a_returning_player_is_listed_until_the_game_has_arriv
     ada, ben = await party.match(names=("Ada", "Ben"))
     await ben.room.send(Diary.write, "shared")
     await go_alone(party, ada)
+    monkeypatch.setattr(fallback, "SIZE_MAX", 0)  # the game is too large to be kept anywhere else
     if host_fails:  # while Ben writes his archive
         monkeypatch.setattr(archives, "delete_oldest", lambda _: party.air.lose(ada.transport.address))
     party.air.cut.clear()

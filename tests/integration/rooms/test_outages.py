@@ -293,6 +293,54 @@ async def test_losing_the_wifi_again_while_returning_does_not_close_the_room(par
     assert pending.result(0) and moves(ada) == ["alone", "pending"]
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("game", [Impatient, pytest.param(Looping, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("step", range(0, 12, 2))
+async def test_a_player_whose_host_is_lost_during_the_return_can_continue_alone(party, game, step, restarts):
+    ada, ben = await party.match(game, TWO)
+    await ada.room.send(Diary.write, "together")
+    await trio.sleep(6)  # a loop takes a snapshot meanwhile
+    ada.turn_wifi_off()
+    await ben.room.send(Diary.write, "Ben alone")
+    stopped = ada.room._link.member._lifecycle.is_over
+    ada.turn_wifi_on()
+    await stopped.wait()
+    await trio.sleep(step * 2 * DELAY_S)
+    ben.turn_wifi_off()
+    await trio.sleep(20)
+    assert str(ada.room.pause) == "The game is paused: waiting for Ben to reconnect."
+    if restarts:
+        await ada.crash()
+        ada = await party.open(game, "Ada", ben.room.code)
+    await ada.room.continue_alone()
+    await ada.until(lambda room: not room.is_paused and room.view)
+    assert moves(ada)[0] == "together"
+    ben.turn_wifi_on()
+    await check_reunion(ada, ben)
+    assert moves(ada) == ["together", "Ben alone"]
+
+
+@pytest.mark.parametrize("off_s", [2.0, 2.05, 2.1, 2.15, 2.2, 2.3])
+async def test_a_brief_connection_does_not_let_an_offline_computer_continue(party, off_s):
+    _, ben = await party.match(Impatient, TWO)
+    for _ in range(4):
+        ben.turn_wifi_off()
+        await trio.sleep(off_s)
+        assert ben.room.pause is None or ben.room.pause.continue_after_s is None
+        ben.turn_wifi_on()
+        await trio.sleep(0.2)
+    ben.turn_wifi_off()
+    await check_waits(ben)
+
+
+async def test_a_host_that_is_offline_keeps_its_published_address(party):
+    ada = await party.open(Impatient, "Ada")
+    ada.turn_wifi_off()
+    await trio.sleep(30)
+    (info,) = ada.room._link.member._parts.replica.cluster_info.members.values()
+    assert ada.transport.address in info.parsed_addresses()
+
+
 async def test_only_a_program_that_does_not_poll_has_its_pauses_printed(party, capsys):
     ada, ben = await party.match(Impatient, TWO)
 

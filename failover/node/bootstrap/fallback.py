@@ -1,0 +1,77 @@
+"""Keeps a rejoining member's old history until it has downloaded the new one.
+
+A member discards its log before the download. If the host is lost in between, `continue_alone` would have nothing
+to continue from. It then asks for the fallback, which the next start puts back.
+
+The member never returns to its old generation, because others rely on its departure (see `recovery.histories`). It
+starts a new one from the old history, as if it had continued alone instead of rejoining.
+"""
+
+from __future__ import annotations
+
+from typing import cast
+
+from failover.encoding.codec import Codec
+from failover.ids import Term, immutable
+from failover.node.bootstrap.history_notes import term_ends
+from failover.node.runtime.surroundings import Entropy
+from failover.raft.effects import HardState, SnapshotMeta, Write
+from failover.raft.messages import Entry
+from failover.storage.contract import Storage, Stored
+
+NOTE_FALLBACK = "fallback"
+"""The key of the metadata record that stores the old history. It is written atomically with the log's reset."""
+NOTE_FALL_BACK_NOW = "fall back"
+"""The key of the metadata record that asks the next start to fall back. It names the generation to abandon."""
+SIZE_MAX = 32 * 1024 * 1024
+"""A larger history is kept only in its archive."""
+
+
+@immutable
+class _History:
+    term: Term
+    snapshot: SnapshotMeta | None
+    data: bytes
+    entries: tuple[Entry, ...]
+
+
+_CODEC = Codec({1: _History})
+
+
+def encode_history(storage: Storage) -> bytes | None:
+    """Return the value for `NOTE_FALLBACK`, or None if the history cannot be continued or is too large."""
+    stored = storage.load()
+    snapshot_index = stored.snapshot.last_index if stored.snapshot else 0
+    entries = tuple(entry for entry in stored.entries if entry.index > snapshot_index)
+    data = bytearray()
+    for chunk in storage.read_snapshot():
+        data += chunk
+        if len(data) > SIZE_MAX:
+            return None
+    if not _lists_member(storage, stored) or len(data) + sum(len(entry.command) for entry in entries) > SIZE_MAX:
+        return None
+    return _CODEC.encode(_History(stored.hard_state.term, stored.snapshot, bytes(data), entries))
+
+
+def _lists_member(storage: Storage, stored: Stored) -> bool:
+    """Return whether the history's latest membership includes this member as a player."""
+    identity = storage.identity()
+    memberships = [stored.snapshot.membership] if stored.snapshot else []
+    memberships += [entry.membership for entry in stored.entries if entry.membership is not None]
+    if identity is None or not memberships:
+        return False
+    return identity.member in memberships[-1].members - memberships[-1].witnesses
+
+
+def restore_history(storage: Storage, notes: dict[str, bytes | None], entropy: Entropy) -> None:
+    """Replace the log with a fork of the old history, and set `notes`. This can be repeated after a crash."""
+    from failover.node.bootstrap.detached_copy import fork_stored  # noqa: PLC0415  # few starts need this import
+
+    history = cast(_History, _CODEC.decode_untrusted(storage.get_note(NOTE_FALLBACK) or b""))
+    promise_ceiling_s = storage.load().hard_state.promise_ceiling_s
+    storage.begin_anew(HardState(history.term, None, promise_ceiling_s), notes)
+    if history.snapshot is not None:
+        storage.save_snapshot(history.snapshot, [history.data], replaces_log=True)
+    storage.write((Write(number=1, entries=history.entries),))
+    fork_stored(storage, term_ends(storage.load()), entropy)
+    storage.set_note(NOTE_FALL_BACK_NOW, b"")
