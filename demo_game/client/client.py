@@ -25,6 +25,7 @@ from demo_game.client.host_changes import HostChanges, Outage
 from demo_game.client.host_crash import CRASH, crash
 from demo_game.client.replay_saver import ReplaySaver
 from demo_game.client.seat import SeatKeeper, new_order, send, send_order, table_of
+from demo_game.client.split import JOINING
 from demo_game.play.home_folder import STORAGE, has_game, remove_game
 from demo_game.play.host_change_text import OTHER_IS_PAUSED
 from demo_game.play.host_function import server
@@ -476,7 +477,9 @@ class Client:
         values = {each.name: str(getattr(event, each.name)) for each in fields(event)}
         self.config.journal.write("event", event=type(event).__name__, **values)
         self.host_changes.on_event(event, self.table, now)
-        self._notify(self.host_changes.split.on_event(event))
+        notice = self.host_changes.split.on_event(event)
+        if not (self.is_rejoining and notice == JOINING):  # the member also stops in order to abandon a rejoin
+            self._notify(notice)
         match event:
             case failover.Stopped(error=failover.Superseded()):
                 self.is_rejoining, self._is_giving_up = True, False

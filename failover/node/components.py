@@ -161,7 +161,7 @@ class Components:
         self.outages = OutageWatch(context, self.presence, self.generations, self.own_address.list_networks)
 
         # Components for running the server function and handling host migration.
-        self.host_changes = HostChanges(context, self.directory.info)
+        self.host_changes = HostChanges(context, self.directory.info, lambda: self.directory.members)
         self.unreliable = UnreliableMessages(context)
         self.approval = JoinApproval(context)
         self.server = ServerRunner(context, self.approval, self.presence, self.unreliable, serve)

@@ -9,15 +9,22 @@ starts a new one from the old history, as if it had continued alone instead of r
 
 from __future__ import annotations
 
-from typing import cast
+from typing import Annotated, cast
 
+from failover.encoding.bounds import MaxSize
 from failover.encoding.codec import Codec
+from failover.errors import MalformedBytes
 from failover.ids import Term, immutable
+from failover.logs import player_logger
+from failover.messages import WIRE, JoinAccepted
 from failover.node.bootstrap.history_notes import term_ends
+from failover.node.bootstrap.join_client import NOTE_CLUSTER
 from failover.node.runtime.surroundings import Entropy
 from failover.raft.effects import HardState, SnapshotMeta, Write
 from failover.raft.messages import Entry
 from failover.storage.contract import Storage, Stored
+
+log = player_logger()
 
 NOTE_FALLBACK = "fallback"
 """The key of the metadata record that stores the old history. It is written atomically with the log's reset."""
@@ -31,8 +38,8 @@ SIZE_MAX = 32 * 1024 * 1024
 class _History:
     term: Term
     snapshot: SnapshotMeta | None
-    data: bytes
-    entries: tuple[Entry, ...]
+    data: Annotated[bytes, MaxSize(SIZE_MAX)]
+    entries: Annotated[tuple[Entry, ...], MaxSize(SIZE_MAX)]
 
 
 _CODEC = Codec({1: _History})
@@ -67,11 +74,21 @@ def restore_history(storage: Storage, notes: dict[str, bytes | None], entropy: E
     """Replace the log with a fork of the old history, and set `notes`. This can be repeated after a crash."""
     from failover.node.bootstrap.detached_copy import fork_stored  # noqa: PLC0415  # few starts need this import
 
-    history = cast(_History, _CODEC.decode_untrusted(storage.get_note(NOTE_FALLBACK) or b""))
+    try:
+        history = cast(_History, _CODEC.decode_untrusted(storage.get_note(NOTE_FALLBACK) or b""))
+    except MalformedBytes:  # the member keeps waiting, and `continue_alone` then names its archive
+        log.warning("cannot read the game that this member had before rejoining")
+        storage.set_note(NOTE_FALLBACK, b"")
+        storage.set_note(NOTE_FALL_BACK_NOW, b"")
+        return
     promise_ceiling_s = storage.load().hard_state.promise_ceiling_s
     storage.begin_anew(HardState(history.term, None, promise_ceiling_s), notes)
     if history.snapshot is not None:
         storage.save_snapshot(history.snapshot, [history.data], replaces_log=True)
     storage.write((Write(number=1, entries=history.entries),))
-    fork_stored(storage, term_ends(storage.load()), entropy)
+    info = fork_stored(storage, term_ends(storage.load()), entropy).cluster_info
+    assert info is not None
+    # Name the old generation, as after a crash during `continue_alone`, so that `GenerationBegan` is emitted.
+    known = JoinAccepted(info.secrets, info.generation, (), info.version, info.level)
+    storage.set_note(NOTE_CLUSTER, WIRE.encode(known))
     storage.set_note(NOTE_FALL_BACK_NOW, b"")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from failover.events import HostChanged, QuorumLost, QuorumRegained
 from failover.ids import Epoch, MemberId, Term, immutable
@@ -33,10 +33,14 @@ class Change:
 class HostChanges:
     """Tracks host migrations as this member observes them, and reports them to the application.
 
-    The `info` argument returns a member's name and addresses, given its id.
+    The `info` argument returns a member's name and addresses, given its id, and `peers` lists the other members.
     """
 
-    def __init__(self, context: NodeContext, info: Callable[[MemberId], MemberInfo]) -> None:
+    def __init__(
+        self, context: NodeContext, info: Callable[[MemberId], MemberInfo], peers: Callable[[], list[MemberId]]
+    ) -> None:
+        self._peers = peers
+        self._is_connected = context.loop.engine.is_connected
         self._clock, self._emit, self._info = context.loop.clock, context.events.put, info
         self._me, self._heartbeat_s = context.me, context.settings.timing.heartbeat_s
         self._view = context.loop.engine.view
@@ -100,7 +104,12 @@ class HostChanges:
         after a restart, because a member that closed may not have stored the end of its own demotion. The event
         then describes only the voter sets that lack a majority.
         """
-        voter_sets = membership.voter_sets() if membership is not None else ()
+        if membership is None:  # a rejoining member has no log yet, so any of its peers may be a voter
+            peers = frozenset(self._peers())
+            voter_sets: Sequence[frozenset[MemberId]] = [peers]
+            unresponsive = frozenset(each for each in peers if not self._is_connected(each)) or peers
+        else:
+            voter_sets = membership.voter_sets()
         lacking = [each for each in voter_sets if 2 * len(each - unresponsive) <= len(each)]
         voters = frozenset[MemberId]().union(*(lacking or voter_sets))
         missing = sorted(voters & unresponsive)

@@ -53,7 +53,7 @@ class Connectivity:
         """Handle one of the member's events."""
         match event:
             case failover.QuorumLost():
-                self._pause(member.missing_voters or event.missing or self._last_met)
+                self._pause(member.missing_voters or event.missing)
             case failover.QuorumRegained():
                 self._resume()
             case failover.HostChanged():

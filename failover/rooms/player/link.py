@@ -100,7 +100,9 @@ class Link:
             if self.notifier.is_closed:
                 reply.set_exception(Closed(f"the room is closed, so {name} had no effect"))
             elif self.state is LinkState.DETACHED:
-                self.notifier.reject(name, reply, InvalidMove("The room is reconnecting."))
+                self.notifier.reject(
+                    name, reply, InvalidMove("The room is reconnecting. Try again in a few seconds.")
+                )
             else:
                 self._nursery.start_soon(self._run_task, name, task, reply)
 

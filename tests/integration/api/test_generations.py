@@ -360,8 +360,10 @@ async def test_a_member_whose_rejoin_is_interrupted_joins_the_next_generation_an
         await alone.close()
         engine, send = host.member._parts.engine, host.member._parts.engine._send
         engine._send = lambda messages, now: send([each for each in messages if each[0] != alone.member.id], now)
-        with pytest.raises(failover.Unreachable, match="stalled"):
-            await world.open(storage=path, at=alone.address)
+        with trio.move_on_after(0.5) as interrupted:
+            async with trio.open_nursery() as attempt:
+                await World(attempt, world.air).open(storage=path, at=alone.address)
+        assert interrupted.cancelled_caught
         await crash(host)
         await lost(other)
         await other.member.continue_alone()

@@ -7,9 +7,10 @@ import trio
 
 import failover
 from failover.net.addresses import Address
+from failover.node.bootstrap import archives
 from failover.rooms import InvalidMove, LocalRoom, MoveRejected, MovesDiscarded, Paused, Split, tick
 from tests.support.world import DELAY_S, virtual_surroundings
-from tests.unit.rooms.support.games import Diary
+from tests.unit.rooms.support.games import Diary, Journal
 
 AFTER_S = 5
 TWO = ("Ada", "Ben")
@@ -318,6 +319,26 @@ async def test_a_player_whose_host_is_lost_during_the_return_can_continue_alone(
     ben.turn_wifi_on()
     await check_reunion(ada, ben)
     assert moves(ada) == ["together", "Ben alone"]
+
+
+@pytest.mark.slow
+async def test_a_large_game_can_be_continued_if_its_download_fails(party, monkeypatch):
+    class Large(Impatient):
+        def setup(self, ctx):
+            return Journal([], ["x" * 1000] * 1200)
+
+    ada, ben = await party.match(Large, TWO)
+    ada.room._link.member._parts.snapshots.take()
+    await ada.room.send(Diary.write, "together")
+    await trio.sleep(1)
+    ada.turn_wifi_off()
+    await ben.room.send(Diary.write, "Ben alone")
+    monkeypatch.setattr(archives, "delete_oldest", lambda _: party.air.lose(ben.transport.address))
+    ada.turn_wifi_on()
+    await trio.sleep(20)
+    await ada.room.continue_alone()
+    await ada.room.send(Diary.write, "Ada alone")
+    assert moves(ada) == ["together", "Ada alone"]
 
 
 @pytest.mark.parametrize("off_s", [2.0, 2.05, 2.1, 2.15, 2.2, 2.3])
