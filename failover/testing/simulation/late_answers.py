@@ -10,7 +10,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from failover.ids import MemberId
+from failover.ids import Generation, MemberId
 from failover.testing.simulation.process import Process
 from failover.testing.simulation.world import World
 
@@ -28,8 +28,8 @@ class LateAnswers:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._received: dict[tuple[Process, type], list[object]] = {}
-        self._inherited: dict[tuple[Process, type], list[object]] = {}
+        self._received: dict[tuple[Components, Generation, type], list[object]] = {}
+        self._inherited: dict[tuple[Components, Generation, type], list[object]] = {}
         self._repeats: dict[tuple[MemberId, type], int] = {}
 
     def inherit(self, predecessor: LateAnswers) -> None:
@@ -44,7 +44,7 @@ class LateAnswers:
 
         def recording_deliver(*arguments: Any) -> float:
             for sender, message in engine._peers.inbox:
-                kept = self._received.setdefault((running[sender][0], type(message)), [])
+                kept = self._received.setdefault((running[sender][1], engine._peers.generation, type(message)), [])
                 kept.append(message)
                 if len(kept) > 2 * KEPT:
                     del kept[KEPT]
@@ -55,15 +55,16 @@ class LateAnswers:
             if self._inherited and repeats < REPEATS_MAX and to != me and to in running:
                 self._repeats[to, type(message)] = repeats + 1
                 peer, peer_node = running[to]
-                self._world.time.after(0.0, partial(peer.call, partial(self._replay, peer, peer_node, me)))
+                self._world.time.after(0.0, partial(peer.call, partial(self._replay, peer_node, me)))
             send(to, message)
 
         engine._deliver = recording_deliver  # type: ignore[method-assign]
         node.loop.send = replaying_send  # type: ignore[method-assign]
 
-    def _replay(self, peer: Process, node: Components, to: MemberId) -> None:
-        for (sender, _), messages in self._inherited.items():
-            if sender is peer and not node.engine.is_stopped:
+    def _replay(self, node: Components, to: MemberId) -> None:
+        """Repeat what a member could still have queued. Its queue survives neither a rejoin nor a fork."""
+        for (sender, generation, _), messages in self._inherited.items():
+            if sender is node and generation == node.engine._peers.generation and not node.engine.is_stopped:
                 self._world.happened["answered late"] += 1
                 for message in messages:
                     node.loop.with_peers(lambda peers, now: peers.send(to, message, now))  # noqa: B023
