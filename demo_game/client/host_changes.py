@@ -171,7 +171,7 @@ class HostChanges:
                 self._last_host = event.host
             case failover.QuorumLost():
                 self.quorum, self.chose_to_wait = event, False
-            case failover.QuorumRegained():
+            case failover.QuorumRegained() | failover.GenerationBegan():
                 self.quorum = None
             case failover.StateDiverged():
                 self.note = f"{self.name_of(event.member, table)} is out of sync since entry {event.index}."

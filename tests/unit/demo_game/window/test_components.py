@@ -407,6 +407,8 @@ def test_the_pause_banner_follows_the_reason_and_the_missing_players() -> None:
     assert text_with(Outage(("Ada", "Ben", "Cyn"))) == "Waiting for 1 player to reconnect"
     assert text_with(Outage(("Ada",), continues_in_s=3.2)) == "Waiting for Ada. Continuing in 4 s"
     assert text_with(Outage(("Ada",), is_offline=True)).startswith("This computer is offline.")
+    changes.on_event(failover.GenerationBegan(b"new", b"old", 1), table, 1.0)
+    assert choose_banner(changes, 1.0, table) is None
 
 
 def test_a_status_requested_before_a_migration_does_not_hide_the_new_host() -> None:

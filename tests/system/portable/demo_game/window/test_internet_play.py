@@ -216,7 +216,13 @@ def test_the_crash_warning_appears_once_after_a_delay_and_ends_with_its_cause(pl
 @pytest.mark.parametrize(
     ("gone", "survived", "survives_crash", "notes", "summary"),
     [
-        ((2,), 0, True, [TWO_COMPUTERS, TWO_COMPUTERS], "Survives a crashed game, but not a lost computer."),
+        (
+            (2,),
+            0,
+            True,
+            [TWO_COMPUTERS, TWO_COMPUTERS],
+            "Survives a crashed game. A lost computer causes a pause.",
+        ),
         ((2,), 0, False, ["", TWO_UNPROTECTED], "Cannot survive another failure."),
         ((1, 2), 0, False, ["", ""], "Cannot survive another failure."),
         ((), 1, True, ["", ""], "Survives the loss of 1 computer at a time."),
