@@ -13,7 +13,7 @@ import trio
 
 from failover.errors import BadAddress, PortInUse, Unreachable
 from failover.net.addresses import Address, ip_of
-from failover.net.interfaces import lan_ips
+from failover.net.interfaces import lan_ips, lan_problem
 from failover.net.lan.lan_sockets import LanSockets, UdpLanSockets, is_lan_denied
 from failover.net.port_mapping.gateway import find_gateway
 from failover.net.port_mapping.mapper import RouterSession
@@ -61,6 +61,8 @@ class Findings:
     guest_addresses: tuple[Address, ...] = ()
     """Where a game that started now would serve phones, best first."""
     guest_problem: str = ""
+    guest_address_problem: str = ""
+    """Why phones cannot reach the first of `guest_addresses`, and the fix."""
 
 
 @ki_protected
@@ -106,6 +108,7 @@ def _check_guest_port(findings: Findings) -> None:
             cause = os.strerror(error.errno or 0)
         else:
             findings.guest_addresses = tuple(Address(ip, port) for ip in lan_ips())
+            findings.guest_address_problem = lan_problem(findings.guest_addresses[0].ip)
             return
     findings.guest_problem = f"cannot open any TCP port from {GUEST_PORTS[0]} to {GUEST_PORTS[-1]}: {cause}"
 

@@ -84,6 +84,7 @@ def lines(findings: Findings) -> list[Line]:
         return [Line(Grade.FAIL, "UDP socket", findings.socket_problem), *skipped]
     nat_grade, nat_text = _describe_nat(findings)
     mapping_grade, mapping_text = _describe_mapping(findings)
+    phones_grade, phones_text = _describe_phones(findings)
     return [
         Line(Grade.OK, "UDP socket", f"port {findings.port} works on {findings.local_ips[0]}"),
         Line(Grade.FAIL, "LAN discovery", findings.lan_problem)
@@ -92,10 +93,17 @@ def lines(findings: Findings) -> list[Line]:
         *(Line(grade, "Relay", text) for grade, text in _describe_relays(findings)),
         Line(nat_grade, "NAT type", nat_text),
         Line(mapping_grade, "Port mapping", mapping_text),
-        Line(Grade.WARN, "Phones", findings.guest_problem)
-        if findings.guest_problem
-        else Line(Grade.OK, "Phones", f"would connect to {' or '.join(map(str, findings.guest_addresses))} (TCP)"),
+        Line(phones_grade, "Phones", phones_text),
     ]
+
+
+def _describe_phones(findings: Findings) -> tuple[Grade, str]:
+    if findings.guest_problem:
+        return Grade.WARN, findings.guest_problem
+    addresses = " or ".join(map(str, findings.guest_addresses))
+    if findings.guest_address_problem:
+        return Grade.WARN, f"probably cannot reach {addresses} (TCP)"
+    return Grade.OK, f"would connect to {addresses} (TCP)"
 
 
 def _describe_relays(findings: Findings) -> list[tuple[Grade, str]]:
@@ -167,6 +175,8 @@ def _phone_advice(findings: Findings) -> str:
     ports = f"TCP ports {GUEST_PORTS[0]} to {GUEST_PORTS[-1]}"
     if findings.guest_problem:
         return f"close the programs that use {ports}, or choose another port in the game."
+    if problem := findings.guest_address_problem:
+        return problem[0].lower() + problem[1:]
     return (
         "connect them to the same Wi-Fi as this computer, without a VPN. If the page does not load, allow "
         f"{ports} through this computer's firewall. Guest and hotel Wi-Fi often isolates its clients, which "

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from enum import IntEnum, auto
 from functools import lru_cache
+from pathlib import Path
 from typing import Any
 
 import psutil
@@ -27,6 +28,25 @@ _VIRTUAL_NAME = re.compile(
 )
 _VIRTUALBOX_IP = "192.168.56.1"  # Windows may call this adapter just "Ethernet 2"
 _MACOS_HOTSPOT_IP = "192.168.2.1"  # Internet Sharing uses the same interface names as virtual machines
+
+# On an IPv6-only network, this range holds an address that never leaves the computer (RFC 7335).
+_TRANSLATOR_NETWORK = ipaddress.ip_network("192.0.0.0/29")
+# Proxy-style VPNs take their addresses from the range for benchmarks (RFC 2544).
+_BENCHMARK_NETWORK = ipaddress.ip_network("198.18.0.0/15")
+_TEREDO_NETWORK = ipaddress.ip_network("2001::/32")
+_IPV6_LAN_NETWORKS = (ipaddress.ip_network("2000::/3"), ipaddress.ip_network("fc00::/7"))
+_TUNNEL_PREFIX_MIN = 30  # such a network has no room for a router, this computer and a phone
+
+_ROOT = Path("/")
+_CONTAINER_MARKERS = (".dockerenv", "run/.containerenv")
+_BRIDGE_NETWORKS = (ipaddress.ip_network("172.16.0.0/12"), ipaddress.ip_network("10.88.0.0/15"))
+"""The default address pools of Docker and Podman."""
+_BRIDGE_PREFIX_MAX = 24
+_CONTAINER_NAT_NETWORKS = (ipaddress.ip_network("10.0.2.0/24"), ipaddress.ip_network("192.168.65.0/24"))
+"""The networks of slirp4netns, for containers without root, and of Docker Desktop's virtual machine."""
+_WSL_NAT_PREFIX = 20
+
+_SET_ADDRESS = "set the advertised address (the guest_url option, or --url)"
 
 IpInterface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
@@ -77,23 +97,114 @@ def interface_ips(families: list[socket.AddressFamily]) -> list[str]:
 
 
 def lan_ips() -> list[str]:
-    """Return one or two IPv4 addresses that a phone on the same Wi-Fi can probably reach, best first.
+    """Return one or two IP addresses that a phone on the same Wi-Fi can probably reach, best first.
 
     The default route's address precedes that of this computer's own hotspot, because the hotspot's clients can
-    usually reach both. Without a LAN, the result is the best other address, or 127.0.0.1 as a last resort.
+    usually reach both. Without an IPv4 LAN, the result is one IPv6 address on a LAN, or else the best other IPv4
+    address, or 127.0.0.1 as a last resort. `lan_problem` explains what is wrong with those.
     """
-    routed = routed_ips([socket.AF_INET])
+    routed = routed_ips([socket.AF_INET, socket.AF_INET6])
+    try:
+        links = _links_for_phones(_active_addresses(), routed)
+    except (OSError, RuntimeError):  # listing can fail while a VPN connects or disconnects
+        return [ip for ip in routed if _may_offer(ip)][:1] or ["127.0.0.1"]
+    ranked = sorted(links, key=lambda ip: (links[ip], ":" in ip, ip not in routed))
+    ipv4_lans = [ip for ip in ranked if links[ip] is _Link.LAN and ":" not in ip]
+    return ipv4_lans[:2] or ranked[:1] or ["127.0.0.1"]
+
+
+def lan_problem(ip: str) -> str:
+    """Return why phones on the Wi-Fi cannot reach this result of `lan_ips`, or "" if they probably can.
+
+    The text is meant for a player's screen, and includes the fix.
+    """
+    if ipaddress.ip_address(ip).is_loopback:
+        return "This computer is not connected to a network. Connect it to the phones' Wi-Fi."
     try:
         addresses = _active_addresses()
-    except (OSError, RuntimeError):  # listing can fail while a VPN connects or disconnects
-        return routed or ["127.0.0.1"]
-    links = {
-        entry.address: _classify(name, entry, is_routed=entry.address in routed)
-        for name, entry in addresses
-        if entry.family == socket.AF_INET and not ipaddress.IPv4Address(entry.address).is_unspecified
-    }
-    ranked = sorted(links, key=lambda ip: (links[ip], ip not in routed))
-    return [ip for ip in ranked if links[ip] is _Link.LAN][:2] or ranked[:1] or ["127.0.0.1"]
+    except (OSError, RuntimeError):
+        return ""
+    # The check for NAT comes first, because a container's adapter can have the name of a tunnel.
+    if problem := _nat_problem(ip, addresses):
+        return problem
+    link = _links_for_phones(addresses, routed_ips([socket.AF_INET, socket.AF_INET6])).get(ip)
+    if link in (_Link.TUNNEL, _Link.VIRTUAL):
+        return "This computer has only a VPN or a virtual adapter. Connect it to the phones' Wi-Fi."
+    if link is _Link.LINK_LOCAL:
+        return "This computer has not received an address from a router. Connect it to the phones' Wi-Fi."
+    return ""
+
+
+def _may_offer(text: str) -> bool:
+    ip = ipaddress.ip_address(text)
+    if ip.version == 6:
+        return ip not in _TEREDO_NETWORK and any(ip in network for network in _IPV6_LAN_NETWORKS)
+    return not (ip.is_unspecified or ip in _TRANSLATOR_NETWORK or ip in _BENCHMARK_NETWORK)
+
+
+def _links_for_phones(addresses: list[tuple[str, Any]], routed: list[str]) -> dict[str, _Link]:
+    """Classify the addresses that phones may be given. IPv6 addresses are included only if they are on a LAN."""
+    links: dict[str, _Link] = {}
+    # An IPv6 address does not reveal a VPN with a plain name, but an IPv4 address on the same interface can.
+    not_lans: set[str] = set()
+    for name, entry in addresses:
+        own = _usable_address(entry)
+        if own is None or own.version != 4 or own.ip in _TRANSLATOR_NETWORK:
+            continue
+        link = _classify(name, entry, is_routed=entry.address in routed)
+        is_tiny = own.network.prefixlen >= _TUNNEL_PREFIX_MIN
+        if link is _Link.LAN and (is_tiny or own.ip in _BENCHMARK_NETWORK):
+            link = _Link.TUNNEL
+        if link not in (_Link.LAN, _Link.LINK_LOCAL):
+            not_lans.add(name)
+        if _may_offer(entry.address):
+            links[entry.address] = link
+    for name, entry in addresses:
+        if entry.family != socket.AF_INET6 or name in not_lans or not _may_offer(entry.address):
+            continue
+        if _classify(name, entry, is_routed=entry.address in routed) is _Link.LAN:
+            links[entry.address] = _Link.LAN
+    return links
+
+
+def _nat_problem(ip: str, addresses: list[tuple[str, Any]]) -> str:
+    """Explain the fix if `ip` is behind the NAT of a container or of WSL 2, and otherwise return ""."""
+    if sys.platform != "linux":
+        return ""
+    for name, entry in addresses:
+        if entry.address != ip or (own := _usable_address(entry)) is None:
+            continue
+        if _is_behind_container_nat(name, own):
+            return f"Phones cannot reach this container's address. Publish the port, and {_SET_ADDRESS}."
+        # Only mirrored mode has the interface loopback0.
+        is_mirrored = any(other == "loopback0" for other, _ in addresses)
+        is_wsl_2 = "microsoft-standard" in _read_system_file("proc/sys/kernel/osrelease")
+        if is_wsl_2 and not is_mirrored and own.network.prefixlen == _WSL_NAT_PREFIX:
+            return (
+                "Phones cannot reach WSL behind its NAT. Turn on WSL's mirrored networking mode, or forward the "
+                f"port and {_SET_ADDRESS}."
+            )
+    return ""
+
+
+def _is_behind_container_nat(name: str, own: IpInterface) -> bool:
+    if not any((_ROOT / marker).exists() for marker in _CONTAINER_MARKERS):
+        return False
+    if any(own.ip in network for network in _CONTAINER_NAT_NETWORKS):
+        return True
+    if own.network.prefixlen > _BRIDGE_PREFIX_MAX or not any(own.ip in each for each in _BRIDGE_NETWORKS):
+        return False
+    # Real LANs use the same ranges, and a container on the host's network sees the physical adapter. Unlike that,
+    # one end of a virtual cable is linked to another interface.
+    folder = f"sys/class/net/{name}"
+    return _read_system_file(f"{folder}/iflink") != _read_system_file(f"{folder}/ifindex")
+
+
+def _read_system_file(path: str) -> str:
+    try:
+        return (_ROOT / path).read_text(errors="replace")
+    except OSError:
+        return ""
 
 
 def _classify(name: str, entry: Any, *, is_routed: bool) -> _Link:

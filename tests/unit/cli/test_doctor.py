@@ -95,6 +95,7 @@ def test_the_ports_that_are_checked_are_those_that_games_use():
 
 def test_phones_get_the_first_free_port_and_busy_ports_are_only_a_warning(monkeypatch):
     monkeypatch.setattr(doctor_checks, "lan_ips", lambda: [LOCAL, "10.42.0.1"])
+    monkeypatch.setattr(doctor_checks, "lan_problem", lambda ip: "")
     busy, free = findings(), findings()
     with socket.create_server(("0.0.0.0", 0)) as first:
         with socket.create_server(("0.0.0.0", 0)) as second:
@@ -106,6 +107,20 @@ def test_phones_get_the_first_free_port_and_busy_ports_are_only_a_warning(monkey
     assert "allow TCP ports 8350 to 8369" in advice(free)[-1] and "isolates its clients" in advice(free)[-1]
     assert lines(busy)[-1].grade is Grade.WARN and "cannot open any TCP port" in lines(busy)[-1].text
     assert "close the programs that use TCP ports" in advice(busy)[-1]
+
+
+def test_an_address_that_phones_cannot_reach_is_a_warning_with_its_fix(monkeypatch):
+    monkeypatch.setattr(doctor_checks, "lan_ips", lambda: ["127.0.0.1"])
+    monkeypatch.setattr(doctor_checks, "GUEST_PORTS", range(1))
+    found = findings()
+    doctor_checks._check_guest_port(found)
+    assert lines(found)[-1] == (Grade.WARN, "Phones", "probably cannot reach 127.0.0.1:0 (TCP)")
+    assert "phones join: this computer is not connected to a network. Connect it" in advice(found)[-1]
+
+
+def test_an_ipv6_address_for_phones_is_shown_in_brackets():
+    found = findings(guest_addresses=(Address("2001:db8::5", 8350),))
+    assert lines(found)[-1] == (Grade.OK, "Phones", "would connect to [2001:db8::5]:8350 (TCP)")
 
 
 def test_a_port_that_is_in_use_fails_and_skips_the_other_checks(monkeypatch):

@@ -18,8 +18,13 @@ def adapter(ip, netmask="255.255.255.0", ptp=None):
     return [SimpleNamespace(family=socket.AF_INET, address=ip, netmask=netmask, broadcast=None, ptp=ptp)]
 
 
+def ipv6(*ips):
+    return [SimpleNamespace(family=socket.AF_INET6, address=ip, netmask=None, ptp=None) for ip in ips]
+
+
 @pytest.fixture(autouse=True)
-def adapters(monkeypatch):
+def adapters(monkeypatch, tmp_path):
+    monkeypatch.setattr(interfaces, "_ROOT", tmp_path)
     found = {"lo": adapter("127.0.0.1", "255.0.0.0"), "eth0": adapter("169.254.7.7", "255.255.0.0")}
     monkeypatch.setattr(psutil, "net_if_stats", lambda: dict.fromkeys(found, SimpleNamespace(isup=True)))
     monkeypatch.setattr(psutil, "net_if_addrs", Mock(return_value=found))
@@ -150,10 +155,102 @@ def test_phones_are_given_a_lan_address_if_there_is_one(monkeypatch, adapters, o
     assert interfaces.lan_ips() == expected
 
 
-def test_phones_are_given_the_routed_address_if_listing_fails(monkeypatch):
+@pytest.mark.parametrize(
+    ("routed", "expected"),
+    [
+        (["192.168.1.5", "2001:db8::5"], "192.168.1.5"),
+        (["192.0.0.2", "2001:db8::5"], "2001:db8::5"),
+        (["198.18.0.1"], "127.0.0.1"),
+    ],
+)
+def test_phones_are_given_the_routed_address_if_listing_fails(monkeypatch, routed, expected):
     monkeypatch.setattr(psutil, "net_if_addrs", Mock(side_effect=OSError(6, "Device not configured")))
-    monkeypatch.setattr(interfaces, "routed_ips", lambda _: ["192.168.1.5"])
-    assert interfaces.lan_ips() == ["192.168.1.5"]
+    monkeypatch.setattr(interfaces, "routed_ips", lambda _: routed)
+    assert interfaces.lan_ips() == [expected]
+    assert bool(interfaces.lan_problem(expected)) == (expected == "127.0.0.1")
+
+
+WIFI = {"Wi-Fi": adapter("192.168.1.5")}
+TRANSLATOR = adapter("192.0.0.2", "255.255.255.255")
+PROXY_VPN = {"Meta": adapter("198.18.0.1", "255.255.0.0") + ipv6("fdfe:dcba:9876::1")}
+TINY_VPN = {"office": adapter("172.19.0.1", "255.255.255.252") + ipv6("fd00:19::1")}
+IPV6_WIFI = {"en0": TRANSLATOR + ipv6("fe80::5%en0", "2001:db8::4", "2001:db8::5")}
+
+
+@pytest.mark.parametrize(
+    ("found", "routed", "expected", "problem"),
+    [
+        (IPV6_WIFI, ["192.0.0.2", "2001:db8::5"], "2001:db8::5", ""),
+        (MACOS | IPV6_WIFI, ["100.101.5.6"], "2001:db8::4", ""),
+        (PROXY_VPN | TINY_VPN | IPV6_WIFI, ["fdfe:dcba:9876::1"], "2001:db8::4", ""),
+        ({"en0": adapter("169.254.7.7", "255.255.0.0") + ipv6("fd12::5")}, [], "fd12::5", ""),
+        ({"en0": ipv6("2001:db8::5") + adapter("192.168.1.5")}, ["2001:db8::5"], "192.168.1.5", ""),
+        (PROXY_VPN | WIFI, ["198.18.0.1"], "192.168.1.5", ""),
+        (TINY_VPN | WIFI, ["172.19.0.1"], "192.168.1.5", ""),
+        ({"en0": adapter("172.20.10.2", "255.255.255.240")}, ["172.20.10.2"], "172.20.10.2", ""),
+        (TINY_VPN, ["172.19.0.1"], "172.19.0.1", "only a VPN"),
+        (LINUX, ["100.64.0.2"], "100.64.0.2", "only a VPN"),
+        ({"docker0": LINUX["docker0"] + ipv6("fd00:17::1")}, [], "172.17.0.1", "virtual adapter"),
+        ({"en0": adapter("169.254.7.7", "255.255.0.0")}, [], "169.254.7.7", "not received an address"),
+        (PROXY_VPN, ["198.18.0.1"], "127.0.0.1", "not connected"),
+        ({"en0": TRANSLATOR + ipv6("fe80::5%en0")}, ["192.0.0.2"], "127.0.0.1", "not connected"),
+        (
+            {"utun3": ipv6("fd7a::1"), "Teredo": ipv6("2001:0:5::1"), "lo": ipv6("::1")},
+            [],
+            "127.0.0.1",
+            "not conn",
+        ),
+    ],
+)
+def test_phones_are_given_an_address_that_works_or_a_reason(
+    monkeypatch, adapters, found, routed, expected, problem
+):
+    adapters.clear()
+    adapters.update(found)
+    monkeypatch.setattr(interfaces, "routed_ips", lambda _: routed)
+    assert interfaces.lan_ips() == [expected]
+    assert problem in interfaces.lan_problem(expected)
+    assert bool(interfaces.lan_problem(expected)) == bool(problem)
+
+
+PHYSICAL = {"sys/class/net/eth0/ifindex": "2", "sys/class/net/eth0/iflink": "2"}
+VETH = PHYSICAL | {"sys/class/net/eth0/iflink": "14"}
+DOCKER = {".dockerenv": ""}
+PODMAN = {"run/.containerenv": ""}
+WSL_2 = {"proc/sys/kernel/osrelease": "5.15.167.4-microsoft-standard-WSL2"}
+WSL_1 = {"proc/sys/kernel/osrelease": "4.4.0-19041-Microsoft"}
+BRIDGED = {"eth0": adapter("172.17.0.2", "255.255.0.0")}
+HYPER_V = {"eth0": adapter("172.22.20.7", "255.255.240.0")}
+
+
+@pytest.mark.parametrize(
+    ("files", "found", "problem"),
+    [
+        pytest.param(DOCKER | VETH, BRIDGED, "container", id="docker"),
+        pytest.param(DOCKER | VETH | WSL_2, BRIDGED, "container", id="docker-desktop"),
+        pytest.param(DOCKER | PHYSICAL, {"eth0": adapter("192.168.65.3")}, "container", id="docker-desktop-host"),
+        pytest.param(PODMAN | VETH, {"eth0": adapter("10.88.0.4", "255.255.0.0")}, "container", id="podman"),
+        pytest.param(PODMAN, {"tap0": adapter("10.0.2.100")}, "container", id="podman-without-root"),
+        pytest.param(WSL_2 | PHYSICAL, HYPER_V, "mirrored", id="wsl-nat"),
+        pytest.param(WSL_2 | PHYSICAL, HYPER_V | {"loopback0": ipv6("fe80::1")}, "", id="wsl-mirrored"),
+        pytest.param(WSL_2 | PHYSICAL, {"eth0": adapter("192.168.1.5")}, "", id="wsl-bridged"),
+        pytest.param(WSL_1, HYPER_V, "", id="wsl-1"),
+        pytest.param(DOCKER | PHYSICAL, BRIDGED, "", id="host-network"),
+        pytest.param(DOCKER | VETH, {"eth0": adapter("192.168.1.5")}, "", id="macvlan"),
+        pytest.param(DOCKER | VETH, {"eth0": adapter("172.20.10.2", "255.255.255.240")}, "", id="iphone-hotspot"),
+        pytest.param(VETH, BRIDGED, "", id="no-container"),
+    ],
+)
+def test_the_nat_of_a_container_or_of_wsl_is_reported(tmp_path, adapters, files, found, problem):
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    adapters.clear()
+    adapters.update(found)
+    reported = interfaces.lan_problem(interfaces.lan_ips()[0])
+    assert problem in reported
+    assert ("guest_url" in reported) == bool(problem)
+    assert bool(reported) == bool(problem)
 
 
 @pytest.mark.parametrize("platform", ["win32", "darwin"])
