@@ -19,11 +19,12 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from failover.cli import tryout_reaper
 from failover.cli.tryout_terminal import Terminal, read_text
 from failover.node.runtime.portability import shutdown_signals
-from failover.rooms.tryout import Tryout
+from failover.rooms.tryout import PHONE, Tryout
 
 NAMES = ("Ada", "Ben", "Cyn", "Dev", "Eve", "Fay", "Gus", "Hal")
 COLORS = ("cyan", "green", "magenta", "yellow", "bright_blue", "bright_red", "bright_cyan", "bright_green")
@@ -61,6 +62,9 @@ def try_(
     input, press the player's number, or `a` for all, and type the line. `q` or Ctrl+C quits. If the standard input
     is not a terminal, each line is one command, such as `k` or `2 ready`.
 
+    In a game with guests, the players leave one seat free, and the call also waits until a phone has joined. Press
+    `s` to start without a phone. With `--players`, the command neither leaves a seat nor waits.
+
     A breakpoint in the rules stops the room's clock, and the host keeps its role. To use `breakpoint()`, send the
     debugger's commands to that player, as in `1 p state` and `1 continue`.
 
@@ -76,12 +80,17 @@ def try_(
         signal.signal(each, signal.default_int_handler)
     folder, terminal = Path(tempfile.mkdtemp(prefix="failover-try-")), Terminal()
     command = ["-m", program, *arguments] if is_module else [program, *arguments]
+    expects_phone = click.get_current_context().get_parameter_source("players") is ParameterSource.DEFAULT
     with (
         suppress(KeyboardInterrupt),
         _start_python(["-P", tryout_reaper.__file__, str(folder)], {}, has_console=False) as reaper,
         terminal.single_keys(),
     ):
-        sys.exit(Party(command, NAMES[:players], wait_s, timeout_factor, folder, terminal, reaper).run())
+        names = NAMES[:players]
+        party = Party(
+            command, names, wait_s, timeout_factor, folder, terminal, reaper, expects_phone=expects_phone
+        )
+        sys.exit(party.run())
 
 
 def _start_python(
@@ -137,12 +146,17 @@ class Party:
         folder: Path,
         terminal: Terminal,
         reaper: subprocess.Popen[bytes],
+        *,
+        expects_phone: bool,
     ) -> None:
         self._command, self._wait_s, self._terminal, self._reaper = command, wait_s, terminal, reaper
         self._folder, self._names, self._timeout_factor = folder, names, timeout_factor
         self._players: list[Tryout] = []
+        self._expects_phone = expects_phone
+        """Whether to keep a seat for a phone, if the game turns out to have guests."""
+        self._phone = Tryout(folder, PHONE)
         self._capacity = 0
-        """How many people the room holds, or 0 until a player has asked for it."""
+        """How many of the command's players the room holds, or 0 until a player has asked for it."""
         self._running: dict[str, Run] = {}
         self._calls: queue.Queue[Callable[[], None]] = queue.Queue(64)  # the limit slows a flood of output
         self._keys: list[tuple[str, str]] = []
@@ -161,6 +175,8 @@ class Party:
                 if key == "q":
                     return 0
                 self._on_key(key, line)
+            elif not self._has_input:  # a script could never press `s`
+                self._phone.mark(expected=False)
         return int(self._has_failed)
 
     def _on_key(self, key: str, line: str) -> None:
@@ -173,6 +189,8 @@ class Party:
                     self._report(f"{name} is not running. Press r to restart.")
         elif key == "k":
             self._kill_host()
+        elif key == "s" and self._phone.marker("expected").exists():
+            self._phone.mark(expected=False)
         elif key in ("r", "e", "n"):
             if key != "r":
                 self._kill(*self._running.values())
@@ -189,6 +207,8 @@ class Party:
         if is_new:
             folder = Path(tempfile.mkdtemp(dir=self._folder))
             self._players, self._capacity = [Tryout(folder, name) for name in self._names], 0
+            self._phone = Tryout(folder, PHONE)
+            self._phone.mark(expected=self._expects_phone)
         absent = [each for each in self._players if each.name not in self._running]
         if not absent:
             self._report("All players are running. Press e to restart them.")
@@ -216,14 +236,23 @@ class Party:
 
     def _fit_capacity(self) -> None:
         """Drop the players for whom the game has no space, as soon as that is known."""
-        if not self._capacity and (first := next(filter(_read_number, self._players), None)):
-            self._capacity = _read_number(first)
-            if (minimum := _read_number(first, "minimum")) > len(self._players):
-                self._report(
-                    f"A match needs {minimum} players or bots. For more players, pass --players {minimum}."
-                )
+        first = None if self._capacity else next(filter(_read_number, self._players), None)
+        if first is None:
+            return
+        seats = _read_number(first, "seats")
+        phones = 1 if seats and self._expects_phone else 0
+        self._capacity = seats - phones if phones else _read_number(first)
+        if (minimum := _read_number(first, "minimum")) > len(self._players) + phones:
+            self._report(f"A match needs {minimum} players or bots. For more players, pass --players {minimum}.")
+        if phones:
+            self._report(
+                "One seat is left for a phone. The players wait until it has joined; press s to skip that."
+            )
+        else:
+            self._phone.mark(expected=False)
         if 0 < self._capacity < len(self._players):
-            self._report(f"The game holds only {self._capacity} of the {len(self._players)} players.")
+            if not phones:
+                self._report(f"The game holds only {self._capacity} of the {len(self._players)} players.")
             for player in self._players[self._capacity :]:
                 player.mark(expected=False)
                 if player.name in self._running:
@@ -271,7 +300,8 @@ class Party:
     def _forget(self, run: Run) -> None:
         self._print_output(run, is_complete=True)
         del self._running[run.player.name]
-        run.player.mark(expected=False, capacity=False, minimum=False, entering=False, host=False, safe=False)
+        run.player.mark(expected=False, capacity=False, minimum=False, seats=False)
+        run.player.mark(entering=False, host=False, safe=False)
         assert run.process.stdin is not None
         run.writer.submit(run.process.stdin.close)
         run.writer.shutdown(wait=False)

@@ -6,9 +6,12 @@ saved rooms, and these marker files for each player, which the command deletes w
     Ada.expected    The command has started Ada, or is about to, and she has not entered the room yet.
     Ada.capacity    Her program has asked for a room. The file contains the number of people that the game holds.
     Ada.minimum     The number of players that a match needs. It is written before the capacity.
+    Ada.seats       The number of seats, if her program takes one and a phone could take another. Written likewise.
     Ada.entering    She is creating the room, or joining it as a new player.
     Ada.host        She is the host.
     Ada.safe        The room would survive a crash.
+
+While the file `phone.expected` exists, such players wait for a phone. The first to see one deletes the file.
 """
 
 from __future__ import annotations
@@ -25,6 +28,7 @@ import trio
 
 import failover
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.rooms.game import has_guests
 from failover.rooms.player.link import Link
 from failover.rooms.saved import FOLDER_VARIABLE
 from failover.rooms.session.options import RoomOptions
@@ -33,6 +37,8 @@ from failover.rooms.session.session import Session, open_session
 VARIABLE = "FAILOVER_TRY"
 POLL_S = 0.05
 BREAKPOINT_MAX_S = 86_400.0
+PHONE = "phone"
+"""The name under which the folder has a marker for the phone."""
 
 
 @dataclass(frozen=True)
@@ -78,6 +84,9 @@ async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
     starting = [Tryout(me.folder, each) for each in order]
     game = options.schema.game
     me.marker("minimum").write_text(str(game.min_players))
+    shares_seats = has_guests(game) and options.plays and game.max_players > 1
+    if shares_seats:
+        me.marker("seats").write_text(str(game.max_players))
     me.marker("capacity").write_text(str(game.max_players + game.max_spectators))
     async with AsyncExitStack() as stack:
         try:
@@ -103,7 +112,17 @@ async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
         finally:
             me.mark(entering=False, expected=False)
         await _wait_for(starting, deadline)  # or an immediate `ready` would start the match without the others
+        if shares_seats:
+            await _wait_for_phone(Tryout(me.folder, PHONE), session.link)
         yield session
+
+
+async def _wait_for_phone(phone: Tryout, link: Link) -> None:
+    """Wait until a guest has joined, unless the command expects none. The gateway prints the link meanwhile."""
+    while phone.marker("expected").exists() and not link.notifier.is_closed:
+        if link.member is not None and link.member.state.room.guests:
+            phone.mark(expected=False)
+        await trio.sleep(POLL_S)
 
 
 async def _wait_for(players: Sequence[Tryout], deadline: float) -> None:

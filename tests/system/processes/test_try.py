@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import subprocess
 import sys
-from contextlib import suppress
+from contextlib import closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 import psutil
@@ -194,6 +196,39 @@ def test_a_program_that_cannot_start_is_reported_once(start, program, message):
 def test_a_game_that_needs_more_players_says_how_to_get_them(start):
     game = start(GAME.replace("= 1, 2", "= 4, 6"), "--players", "1", "game.py")
     game.expect("A match needs 4 players or bots. For more players, pass --players 4")
+
+
+WITH_GUESTS = GAME.replace("= 1, 2", "= 1, 3\n    guests = True").replace(
+    "room.ready()", "print('entered with', len(room.players))\n    room.ready()"
+)
+
+
+def test_a_game_with_guests_leaves_a_seat_for_a_phone_and_waits_for_it(start):
+    game = start(WITH_GUESTS.replace('name="Me"', 'name="Me", guest_bind="127.0.0.1"'), "game.py")
+    game.expect("One seat is left for a phone", "Started Ada, Ben in")
+    origin, code = game.expect(r"Ben \| .*(http://\S+)/(\w+)").groups()
+    assert "entered" not in game.output
+    body = json.dumps({"token": "5" * 32, "code": code, "name": "Pat"})
+    with closing(HTTPConnection(origin.removeprefix("http://"), timeout=DEADLINE_S)) as connection:
+        connection.request("POST", "/api/join", body)
+        assert connection.getresponse().status == 200
+    game.expect(r"Ada \| entered with 3", r"Ben \| entered with 3")
+
+    game.type("n")
+    game.expect("press s to skip", "Started Ada, Ben in")
+    game.type("s")
+    game.expect("Ada has seat 0 of 2", "Ben has seat 1 of 2")
+
+
+def test_a_script_does_not_wait_for_a_phone(start):
+    game = start(WITH_GUESTS, "game.py", stdin=subprocess.DEVNULL)
+    game.expect("Ada has seat 0 of 2", "Ben has seat 1 of 2")
+
+
+def test_an_explicit_number_of_players_may_fill_the_seats_of_a_game_with_guests(start):
+    game = start(WITH_GUESTS, "--players", "3", "game.py")
+    game.expect("Cyn has seat 2 of 3")
+    assert "for a phone" not in game.output
 
 
 DEBUGGED = """
