@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system.browser.support.webdriver import Browser, open_browser
+from tests.system.browser.support.webdriver import Chromium, open_browser
 
 
 @pytest.fixture(scope="module")
@@ -32,7 +32,7 @@ def service() -> Iterator[tuple[dict[str, str], Callable[[int, str], None]]]:
 
 
 @pytest.fixture(scope="module")
-def chromium(require: Callable[[bool, str], None]) -> Iterator[Browser]:
+def chromium(require: Callable[[bool, str], None]) -> Iterator[Chromium]:
     """A browser shared by all tests in a module."""
     require(shutil.which("chromedriver") is not None, "needs Debian's chromium and chromium-driver")
     with open_browser() as window:
@@ -40,7 +40,7 @@ def chromium(require: Callable[[bool, str], None]) -> Iterator[Browser]:
 
 
 @pytest.fixture
-def browser(chromium: Browser) -> Iterator[Browser]:
+def browser(chromium: Chromium) -> Iterator[Chromium]:
     """A blank tab that is closed after the test, so that no page keeps running during the next one."""
     yield chromium
     chromium.reset()

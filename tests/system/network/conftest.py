@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
@@ -18,18 +18,26 @@ OpenHomes = Callable[..., Homes]
 
 
 @pytest.fixture
-def lan(require) -> Iterator[Lan]:
+def open_lan(require) -> Iterator[Callable[[int], Lan]]:
+    """Return a function that builds a `Lan` of some size, which is removed after the test."""
+    with ExitStack() as stack:
+
+        def build(size: int) -> Lan:
+            lan = stack.enter_context(closing(Lan(size)))
+            try:
+                check_machine()
+                lan.open()
+            except (NoLab, RuntimeError) as error:
+                require(False, f"cannot create network namespaces on this computer: {error}")
+            return lan
+
+        yield build
+
+
+@pytest.fixture
+def lan(open_lan) -> Lan:
     """Provide three network namespaces on one bridge."""
-    lan = Lan(3)
-    try:
-        try:
-            check_machine()
-            lan.open()
-        except (NoLab, RuntimeError) as error:
-            require(False, f"cannot create network namespaces on this computer: {error}")
-        yield lan
-    finally:
-        lan.close()
+    return open_lan(3)
 
 
 @pytest.fixture

@@ -7,20 +7,15 @@ is another origin.
 from __future__ import annotations
 
 import re
-import shutil
 import signal
-from contextlib import ExitStack
 
 import pytest
 
 from tests.support.tiers import long
-from tests.support.waiting import wait_for
-from tests.system.browser.support.phones import open_phone
-from tests.system.network.support.lan import Lan
-from tests.system.network.support.namespaces import NoLab, call_inside, check_machine, inside
-from tests.system.support.children import Child
+from tests.system.browser.support.phones import open_phone, require_engines
+from tests.system.network.support.evening import NAMES, Evening
+from tests.system.network.support.namespaces import call_inside
 
-NAMES = ("Ann", "Bob", "Cat", "Dan", "Eve")
 SPY = """
 const realFetch = fetch, seen = new Set();
 window.fetch = async (...request) => {
@@ -38,34 +33,16 @@ setInterval(() => window.isBusy && dispatchEvent(new Event("keydown")), 50);
 """Logs the secrets in all responses. While `isBusy` is set, the page sees a player who is using it."""
 
 
-class Evening(ExitStack):
-    def __init__(self, lan, folder):
-        super().__init__()
-        self.lan, self.folder, self.ticket = lan, folder, ""
-        self.laptops, self.phones, self.taps = {}, [], []
-
-    def start(self, number):
-        options = {"name": f"TV{number}", "folder": str(self.folder / str(number)), "ticket": self.ticket}
-        child = Child("tests.system.processes.programs.guest_screen", options, inside(self.lan.namespaces[number]))
-        self.laptops[number] = self.enter_context(child)
-        assert wait_for(lambda: self.status(number)["url"]).startswith(f"http://{self.lan.addresses[number]}:")
-        self.ticket = self.ticket or self.status(number)["ticket"]
-
-    def status(self, number):
-        return self.laptops[number].ask("status")
-
+class SpiedEvening(Evening):
     def begin(self, laptops, guests):
         for number in range(laptops):
             self.start(number)
-        for seat, name in enumerate(NAMES[:guests]):
+        for seat in range(guests):
             phone = self.enter_context(open_phone())
             phone.browser.run_on_each_page(SPY)
-            phone.join(self.status(seat % laptops)["url"], name)
+            self.join(phone, self.status(seat % laptops)["url"])
             assert not phone.browser.run("return isSecureContext")
-            self.phones.append(phone)
-        self.taps = [0] * guests
-        wait_for(lambda: len(self.status(0)["connected"]) == guests)
-        self.laptops[0].ask("start")
+        self.start_match()
         self.settle()
 
     def settle(self):
@@ -78,35 +55,9 @@ class Evening(ExitStack):
                 "a running origin", lambda p=phone: p.browser.run("return location.hostname") in running
             )
         self.check()
-        need = {1: "url", 2: "survives_crash", 3: "failures_survived"}[len(running)]
-        wait_for(lambda: all(self.status(number)[need] for number in self.laptops))
+        self.wait_until_safe()
         for phone in self.phones:
             phone.browser.run("window.isBusy = true")
-
-    def tap(self):
-        for seat, phone in enumerate(self.phones):
-            phone.tap("Tap")
-            self.taps[seat] += 1
-
-    def check(self):
-        for phone, name, count in zip(self.phones, NAMES, self.taps, strict=False):
-            phone.until_shown(f"secret of {name}")
-            phone.until_shown(f"{count} taps")
-        wait_for(
-            lambda: all(self.status(number)["view"] == self.taps for number in self.laptops),
-            lambda: f"{self.taps} in {[self.status(number) for number in self.laptops]}",
-        )
-
-    def host(self):
-        return wait_for(lambda: [number for number in self.laptops if self.status(number)["is_host"]])[0]
-
-    def laptop_of(self, phone):
-        return self.lan.addresses.index(phone.browser.run("return location.hostname"))
-
-    def kill(self, number):
-        self.tap()
-        self.laptops.pop(number).kill()
-        self.tap()
 
     def freeze(self, number):
         """Freeze a laptop, and tap. The frozen computer accepts the calls, and reads them when it thaws."""
@@ -166,7 +117,8 @@ def two_laptops(evening):
 
 def one_laptop(evening):
     evening.begin(1, 5)
-    evening.kill(0)
+    evening.laptops.pop(0).kill()
+    evening.tap()
     evening.phones[0].until_shown("Reconnecting")
     evening.start(0)
     evening.settle()
@@ -193,21 +145,15 @@ def unplugged_laptops(evening):
 
 
 @pytest.mark.parametrize("story", [three_laptops, *long(two_laptops, one_laptop, unplugged_laptops)])
-def test_every_tap_counts_once_and_every_guest_keeps_their_seat_and_their_secret(story, tmp_path, require):
-    require(shutil.which("chromedriver") is not None, "needs Debian's chromium and chromium-driver")
-    lan = Lan(4)
+def test_every_tap_counts_once_and_every_guest_keeps_their_seat_and_their_secret(
+    story, tmp_path, require, open_lan
+):
+    require_engines(require, "chromium")
+    lan = open_lan(4)
 
     def play():
-        with Evening(lan, tmp_path) as evening:
+        with SpiedEvening(lan, tmp_path) as evening:
             story(evening)
             evening.finish()
 
-    try:
-        try:
-            check_machine()
-            lan.open()
-        except (NoLab, RuntimeError) as error:
-            require(False, f"cannot create network namespaces on this computer: {error}")
-        call_inside(lan.namespaces[3], play)
-    finally:
-        lan.close()
+    call_inside(lan.namespaces[3], play)

@@ -1,13 +1,16 @@
-"""Plays as a guest in a phone-sized Chromium."""
+"""Plays as a guest in a phone-sized Chromium or WebKit."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+import shutil
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 
+from tests.system.browser.support import webkit
 from tests.system.browser.support.webdriver import Browser, open_browser
 
+ENGINES = ("chromium", "webkit")
 WIDTH, HEIGHT = 360, 740
 TOUCH_TARGET_PX = 44
 
@@ -75,12 +78,25 @@ class Phone:
         return self.browser.run(_FIND_FLAWS, WIDTH, TOUCH_TARGET_PX)
 
     def errors(self) -> list[str]:
-        """Return the new console errors, except for API requests that failed, which the page must handle."""
+        """Return Chromium's new console errors, except for failed API requests, which the page must handle."""
         return [each for each in self.browser.complaints() if not re.search(r"/api/\w+ - Failed to load", each)]
 
 
+def require_engines(require: Callable[[bool, str], None], *engines: str) -> None:
+    """Skip the test, or fail it in CI, unless these browsers are installed."""
+    if "chromium" in engines:
+        require(shutil.which("chromedriver") is not None, "needs Debian's chromium and chromium-driver")
+    if "webkit" in engines:
+        require(
+            webkit.is_installed(), "needs Debian's webkit2gtk-driver, xvfb, openbox, xdotool, wmctrl and x11-apps"
+        )
+
+
 @contextmanager
-def open_phone(*, is_dark: bool = False) -> Iterator[Phone]:
+def open_phone(
+    engine: str = "chromium", *, is_dark: bool = False, sites: Mapping[str, str] | None = None
+) -> Iterator[Phone]:
     """Run a phone with its own browser, and therefore its own storage, for the duration of the block."""
-    with open_browser() as browser:
+    open_engine = {"chromium": open_browser, "webkit": webkit.open_webkit}[engine]
+    with open_engine(sites) as browser:
         yield Phone(browser, is_dark=is_dark)

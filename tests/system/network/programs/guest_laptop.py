@@ -1,0 +1,46 @@
+"""Runs `guest_screen`, optionally with other files for the phones, or with a page that loads slowly.
+
+page: The game's `guest_page`.
+library_page: A folder that replaces the library's own files, including failover.js.
+delay_file: While this file exists, it holds the number of seconds by which each page is delayed.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import trio
+
+from failover.rooms.guests import pages
+from tests.system.processes.programs import guest_screen
+from tests.system.support.parentage import die_with_parent
+
+
+def delay_pages(delay_file: Path) -> None:
+    respond = pages.Pages.respond
+
+    async def respond_slowly(*arguments, **options):
+        response = await respond(*arguments, **options)
+        if b"<!doctype html>" in response.body or response.status == 304:
+            with suppress(FileNotFoundError):
+                await trio.sleep(float(await trio.Path(delay_file).read_text()))
+        return response
+
+    pages.Pages.respond = respond_slowly
+
+
+def main(page=None, library_page=None, delay_file=None, **options):
+    guest_screen.Taps.guest_page = page
+    if library_page:
+        pages.BUILT_IN = Path(library_page)
+    if delay_file:
+        delay_pages(Path(delay_file))
+    guest_screen.main(**options)
+
+
+if __name__ == "__main__":
+    die_with_parent()
+    main(**json.loads(sys.argv[1]))
