@@ -13,6 +13,7 @@ from functools import lru_cache
 from pyglet import font
 from pyglet.font.base import Font
 
+from demo_game.window.drawing import emoji
 from demo_game.window.drawing.text_order import displayed
 
 _FAMILIES = {
@@ -64,8 +65,18 @@ def load(pixels: float, bold: bool) -> Font:
     return loaded
 
 
+def load_for(text: str, pixels: float, bold: bool) -> tuple[Font, list[int]]:
+    """Load the font with the emoji that `text` needs. Also return their positions in the text."""
+    loaded = load(pixels, bold)
+    if sys.platform in _FAMILIES or text.isascii():
+        return loaded, []
+    return loaded, emoji.add_glyphs(loaded, text, pixels)
+
+
 @lru_cache(maxsize=20_000)
 def width_px(text: str, pixels: float, bold: bool) -> float:
     """Return the width of a line of text in pixels."""
-    glyphs, places = load(pixels, bold).get_glyphs(displayed(text))
+    text = displayed(text)
+    loaded, _ = load_for(text, pixels, bold)
+    glyphs, places = loaded.get_glyphs(text)
     return float(sum(glyph.advance + place.x_advance for glyph, place in zip(glyphs, places, strict=True)))

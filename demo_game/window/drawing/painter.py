@@ -8,6 +8,7 @@ import pyglet
 from pyglet import gl
 from pyglet.graphics import Batch, Group
 from pyglet.graphics.shader import Shader, ShaderProgram
+from pyglet.text.document import FormattedDocument, UnformattedDocument
 
 from demo_game.window.drawing import fonts
 from demo_game.window.drawing.page import Page, Shape, Text
@@ -113,18 +114,28 @@ class Painter:
                 position=("f", mesh.points),
                 colors=("Bn", mesh.inks),
             )
+        return self._create_label(item)
+
+    def _create_label(self, item: Text) -> Any:
         _, height, scale = self._size
-        # Load the font before creating the label, because `fonts.load` also sets up the fallback fonts that the
-        # label may need.
-        fonts.load(item.size * scale, item.bold)
-        return pyglet.text.Label(
-            displayed(item.text),
+        text = displayed(item.text)
+        # Load the font before creating the label, because that also sets up the fallback fonts and the emoji that
+        # the label may need.
+        _, colored = fonts.load_for(text, item.size * scale, item.bold)
+        document = FormattedDocument(text) if colored else UnformattedDocument(text)
+        style = {
+            "font_name": fonts.family(),
+            "font_size": item.size * scale * fonts.POINTS_PER_PIXEL,
+            "weight": "bold" if item.bold else "normal",
+            "color": item.ink,
+        }
+        document.set_style(0, len(text), style)
+        for index in colored:  # pyglet multiplies each glyph by the color of the text
+            document.set_style(index, index + 1, {"color": (255, 255, 255, item.ink[3])})
+        return pyglet.text.DocumentLabel(
+            document,
             x=round(item.x * scale),
             y=round((height - item.y - item.size * _BASELINE) * scale),
-            font_name=fonts.family(),
-            font_size=item.size * scale * fonts.POINTS_PER_PIXEL,
-            weight="bold" if item.bold else "normal",
-            color=item.ink,
             anchor_x=item.anchor,  # type: ignore[arg-type]
             anchor_y="baseline",
             batch=self._batch,

@@ -27,7 +27,10 @@ _KINDS = {"L": "L", "R": "R", "AL": "R", "EN": "N", "AN": "N"}
 
 Classes that are not listed are treated as neutral.
 """
-_MIRRORED = str.maketrans("()[]{}<>", ")(][}{><")
+_MIRRORED = str.maketrans("()[]{}<>«»", ")(][}{><»«")
+_MIRRORABLE = r"[()\[\]{}<>«»]"
+_MARK = "\U000e01ef"
+"""A combining character that no font uses. Like any other, it takes the direction of the character before it."""
 
 
 def has_right_to_left(text: str) -> bool:
@@ -47,7 +50,15 @@ def displayed(text: str) -> str:
         from bidi import get_display  # noqa: PLC0415
     except ImportError:  # python-bidi has no wheel for Windows on Arm
         return _reorder(joined)
-    return str(get_display(joined))
+    # python-bidi neither mirrors brackets (rule L4 of UAX #9) nor reports directions. A bracket is in a
+    # right-to-left run if a mark that followed it comes out in front of it.
+    marked = re.sub(_MIRRORABLE, rf"\g<0>{_MARK}", joined.replace(_MARK, ""))
+    return re.sub(f"{_MIRRORABLE}{_MARK}|{_MARK}{_MIRRORABLE}", _unmarked, str(get_display(marked)))
+
+
+def _unmarked(pair: re.Match[str]) -> str:
+    first, second = pair[0][0], pair[0][1]
+    return second.translate(_MIRRORED) if first == _MARK else first
 
 
 def _reorder(line: str) -> str:
