@@ -20,7 +20,7 @@ def open_party(screen: Screen, name: str, port: int, *arguments: str) -> Window:
     with (folder / "errors").open("wb") as errors:
         process = subprocess.Popen(
             [sys.executable, PROGRAM, folder / "probe", title, str(port), *arguments],
-            env=screen.display.environment(),
+            env=screen.display.environment() | {"DBUS_SESSION_BUS_ADDRESS": "unix:path=/nonexistent"},
             stdin=subprocess.DEVNULL,
             stdout=errors,
             stderr=errors,

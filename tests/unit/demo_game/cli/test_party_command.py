@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import sys
+from types import SimpleNamespace
+
 import pytest
 from click.testing import CliRunner
 
@@ -10,7 +13,14 @@ from demo_game.cli import main, party
 
 @pytest.mark.parametrize(
     ("arguments", "has_pyglet", "expected"),
-    [([], True, "no display"), ([], False, "pip install"), (["K7QF-3MDA", "--new"], True, "not both")],
+    [
+        ([], True, "no display"),
+        ([], False, "pip install"),
+        (["K7QF-3MDA", "--new"], True, "not both"),
+        (["--prompts", "missing.txt"], True, "cannot use the prompts in missing.txt"),
+        (["--timers", "11"], True, "--timers"),
+        (["--port", "70000"], True, "--port"),
+    ],
 )
 def test_an_error_is_one_line(monkeypatch, arguments, has_pyglet, expected):
     monkeypatch.setattr(party, "has_display", lambda: False)
@@ -19,3 +29,14 @@ def test_an_error_is_one_line(monkeypatch, arguments, has_pyglet, expected):
     assert result.exit_code != 0
     (line,) = result.output.splitlines()
     assert expected in line
+
+
+@pytest.mark.parametrize("code", [[], ["K7QF-3MDA"]], ids=["new", "joined"])
+@pytest.mark.parametrize("flag", ["--url", "--proxy"])
+@pytest.mark.usefixtures("rooms_folder")
+def test_a_wrong_address_is_reported_under_the_name_of_its_flag(monkeypatch, flag, code):
+    monkeypatch.setattr(party, "has_display", lambda: True)
+    monkeypatch.setitem(sys.modules, "demo_game.window.party.window", SimpleNamespace(PartyWindow=object))
+    result = CliRunner().invoke(main, ["party", *code, flag, "ftp://not an address"])
+    (line,) = result.output.splitlines()
+    assert flag in line

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from demo_game.party.answers import normalized
 from demo_game.party.prompts import BOT_ANSWERS, PROMPTS
-from demo_game.party.rules import ANSWER_MAX, ROUNDS, SECONDS, Entry, SillyQuestions, normalized
+from demo_game.party.rules import ANSWER_MAX, SECONDS, SillyQuestions
+from demo_game.party.state import ROUNDS
+from demo_game.party.view import Entry
 from failover.rooms import GameEvent, InvalidMove, LocalRoom
 
 NAMES = ["Ada", "Ben", "Cyn"]
@@ -23,7 +26,16 @@ def answer(room, **texts):
 
 def vote(room, **texts):
     for name, text in texts.items():
-        room.send(name, SillyQuestions.vote, text)
+        room.send(name, SillyQuestions.vote_in_round, room.state.round, text)
+
+
+def run_out_the_clock(room):
+    room.advance(room.time_left(SillyQuestions.next_step))
+
+
+def reveal_all(room):
+    while room.view(None).unrevealed:
+        run_out_the_clock(room)
 
 
 def scores(room):
@@ -36,13 +48,14 @@ def test_a_match_has_a_winner_and_a_rematch_has_new_questions(room):
         prompts.add(room.view(None).prompt)
         answer(room, Ada="pear", Ben="fig", Cyn="apple")
         vote(room, Ada="fig", Ben="pear", Cyn="pear")
+        reveal_all(room)
         assert room.view(None).entries == [
             Entry("pear", ["Ada"], ["Ben", "Cyn"]),
             Entry("fig", ["Ben"], ["Ada"]),
             Entry("apple", ["Cyn"], []),
         ]
         room.advance(SECONDS["reveal"])
-    assert (room.phase, room.result, scores(room)) == ("over", ["Ada"], [6, 3, 0])
+    assert (room.phase, room.result, scores(room)) == ("over", ["Ada"], [8, 4, 0])
     room.rematch()
     assert scores(room) == [0, 0, 0]
     assert len(prompts | set(room.state.prompts)) == 2 * ROUNDS
@@ -78,7 +91,98 @@ def test_equal_answers_share_their_votes_and_no_author_can_vote_for_them(room):
         with pytest.raises(InvalidMove, match="your own"):
             vote(room, **{name: "fig"})
     vote(room, Ada="apple", Ben="apple", Cyn="fig")
+    reveal_all(room)
     assert scores(room) == [1, 1, 2]
+
+
+def test_answers_that_differ_in_case_or_quotes_are_one_entry(room):
+    answer(room, Ada='Mom\'s "soup"', Ben="mom\u2019s \u201cSOUP\u201d")
+    assert room.view("Ben").answer == "mom\u2019s \u201cSOUP\u201d"  # or Ben would learn Ada's answer
+    answer(room, Cyn="apple")
+    assert room.view(None).entries == [Entry('Mom\'s "soup"'), Entry("apple")]
+    with pytest.raises(InvalidMove, match="your own"):
+        vote(room, Ben='Mom\'s "soup"')
+
+
+def test_the_reveal_ends_with_the_winner_and_no_view_is_ahead_of_it(room):
+    answer(room, Ada="pear", Ben="fig", Cyn="apple")
+    vote(room, Ada="fig", Ben="pear", Cyn="pear")
+    seen = []
+    while room.view(None).step == "reveal":
+        assert room.view("Cyn").entries == room.view(None).entries
+        seen.append(([entry.text for entry in room.view(None).entries], scores(room)))
+        run_out_the_clock(room)
+    assert seen == [(["apple"], [0, 0, 0]), (["fig", "apple"], [0, 1, 0]), (["pear", "fig", "apple"], [2, 1, 0])]
+
+
+def test_only_the_final_round_is_announced_as_double(room):
+    points = []
+    for _ in range(ROUNDS):
+        points.append(room.view("Ada").points_per_vote)
+        room.advance(SECONDS["writing"] + SECONDS["reveal"])
+    assert points == [1, 1, 2]
+
+
+def test_a_draft_is_secret_and_counts_when_the_time_runs_out(room):
+    answer(room, Ada="pear", Ben="fig")
+    before = room.view("Ada")
+    room.send("Cyn", SillyQuestions.save_draft, 1, " app ")
+    assert room.view("Ada") == before
+    run_out_the_clock(room)
+    assert room.view("Cyn").answer == "app"
+
+
+def test_a_draft_counts_when_the_step_ends_early(room):
+    room.send("Cyn", SillyQuestions.save_draft, 1, "app")
+    room.disconnect("Cyn")
+    answer(room, Ada="pear", Ben="fig")
+    assert Entry("app") in room.view(None).entries
+
+
+def test_the_step_waits_for_a_player_who_is_changing_an_answer(room):
+    answer(room, Ada="pear", Ben="fig")
+    room.send("Ada", SillyQuestions.save_draft, 1, "plu")
+    answer(room, Cyn="apple")
+    assert room.view(None).awaited == [room.players[0].id]
+    room.send("Ada", SillyQuestions.save_draft, 1, "")
+    assert (room.view("Ada").step, room.view("Ada").answer) == ("voting", "pear")
+
+
+def test_the_vote_waits_for_a_disconnected_player_who_has_answered(room):
+    answer(room, Ada="pear", Ben="fig", Cyn="apple")
+    room.disconnect("Ada")
+    vote(room, Ben="pear", Cyn="pear")
+    assert (room.view(None).step, room.view(None).awaited) == ("voting", [room.players[0].id])
+
+
+def test_a_late_vote_does_not_count_for_the_next_ballot(room):
+    answer(room, Ada="pear", Ben="fig", Cyn="apple")
+    while room.state.round == 1:
+        run_out_the_clock(room)
+    answer(room, Ada="pear", Ben="fig", Cyn="apple")
+    with pytest.raises(InvalidMove, match="time for that vote is up"):
+        room.send("Ada", SillyQuestions.vote_in_round, 1, "fig")
+
+
+def test_longer_timers_apply_to_writing_and_voting():
+    room = LocalRoom(SillyQuestions, NAMES, start=False)
+    room.send("Ada", SillyQuestions.set_timers, 10)
+    room.start()
+    assert room.time_left(SillyQuestions.next_step) == room.view(None).seconds == 600
+    answer(room, Ada="pear", Ben="fig", Cyn="apple")
+    assert room.time_left(SillyQuestions.next_step) == 300
+
+
+def test_own_prompts_are_all_asked_before_one_is_repeated():
+    own = [f"Question {number}?" for number in range(2 * ROUNDS)]
+    room = LocalRoom(SillyQuestions, NAMES, start=False)
+    room.send("Ada", SillyQuestions.set_prompts, own)
+    room.start()
+    first = room.state.prompts
+    room.send("Ada", SillyQuestions.new_game)
+    room.advance(0)
+    room.rematch()
+    assert sorted(first + room.state.prompts) == own
 
 
 def test_a_late_answer_does_not_count_for_the_next_question(room):
@@ -117,6 +221,7 @@ def test_a_late_joiner_inherits_nothing_with_a_vacated_seat():
     assert (room.players[0].name, room.view("Max").answer) == ("Max", None)
     vote(room, Max="pear")
     room.advance(SECONDS["voting"])
+    reveal_all(room)
     assert room.view(None).entries[0] == Entry("pear", ["Ada"], ["Max"])
     assert scores(room)[0] == 0
 

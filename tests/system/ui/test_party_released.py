@@ -1,0 +1,147 @@
+"""The party game resumes a game that a released screen has saved, and shares a room with such a screen."""
+
+from __future__ import annotations
+
+import http.client
+import io
+import json
+import os
+import secrets
+import subprocess
+import sys
+import zipfile
+from contextlib import ExitStack, closing
+
+import pytest
+
+from tests.support.paths import ROOT
+from tests.support.waiting import DEADLINE_S, wait_for
+from tests.system.support.ports import free_ports
+from tests.system.ui.support.party import PROGRAM
+
+RELEASE = "454c94c2"
+ANSWERS = "apple", "fig", "pear"
+
+pytestmark = pytest.mark.usefixtures("rooms_folder", "relaxed_timing")
+
+
+@pytest.fixture(scope="module")
+def released(require, tmp_path_factory):
+    command = ["git", "archive", "--format=zip", RELEASE, "failover", "demo_game"]
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
+    require(archive.returncode == 0, "needs the Git history; run `git fetch --unshallow`")
+    root = tmp_path_factory.mktemp("released")
+    zipfile.ZipFile(io.BytesIO(archive.stdout)).extractall(root)
+    return root
+
+
+class Laptop:
+    def __init__(self, root, probe, *arguments):
+        self._probe = probe
+        (self.port,) = free_ports(1)
+        command = [sys.executable, PROGRAM.with_name("party_room.py"), probe, probe.name, str(self.port)]
+        self._process = subprocess.Popen([*command, *arguments], env=os.environ | {"PYTHONPATH": str(root)})
+
+    def fact(self, name):
+        """Wait until a field of the probe file is truthy, and return it."""
+        return wait_for(lambda: self._probe.exists() and json.loads(self._probe.read_bytes())[name], name)
+
+    def kill(self):
+        self._process.kill()
+        self._process.wait()
+
+
+@pytest.fixture
+def launch(tmp_path):
+    with ExitStack() as running:
+
+        def launch(root, name, *arguments):
+            laptop = Laptop(root, tmp_path / name, *arguments)
+            running.callback(laptop.kill)
+            laptop.fact("url")
+            return laptop
+
+        yield launch
+
+
+class Phone:
+    """Makes the calls of the released page."""
+
+    def __init__(self, laptop, name):
+        self.laptop = laptop
+        self._token = secrets.token_hex(16)
+        self._number = 0
+        self._post("join", name=name, code=laptop.fact("url").rpartition("/")[2])
+
+    def _post(self, path, **body):
+        def attempt():
+            with closing(http.client.HTTPConnection("127.0.0.1", self.laptop.port, timeout=DEADLINE_S)) as client:
+                client.request("POST", f"/api/{path}", json.dumps({"token": self._token} | body))
+                response = client.getresponse()
+                return response.status not in (429, 503) and json.load(response)
+
+        return wait_for(attempt, f"a response to {path}")
+
+    def state(self):
+        return self._post("poll", wait=False)["state"]
+
+    def call(self, kind, **fields):
+        self._number += 1
+        response = self._post("call", type=kind, number=self._number, **fields)
+        assert response.get("rejected", response) is None
+
+    def move(self, name, **arguments):
+        self.call("move", move=name, match=1, arguments=arguments)
+
+
+def wait_for_all(phones, condition):
+    """Poll with every phone, which also keeps them connected."""
+    wait_for(lambda: all(list(map(condition, [each.state() for each in phones]))), "the phones' state")
+
+
+def play_until_one_vote_is_cast(laptops):
+    phones = [Phone(laptops[index % len(laptops)], name) for index, name in enumerate(("Ada", "Ben", "Cyn"))]
+    wait_for_all(phones, lambda state: len(state["lineup"]) == 3)
+    for phone in phones:
+        phone.call("ready", is_ready=True)
+    for phone, text in zip(phones, ANSWERS, strict=True):
+        phone.move("answer", number=1, text=text)
+    phones[0].move("vote", text="fig")
+    return phones
+
+
+def finish_the_vote(phones, laptop):
+    for phone in phones:
+        phone.laptop = laptop
+    wait_for_all(phones, lambda state: all(each["is_connected"] for each in state["players"]))
+    assert tuple(each.state()["view"]["answer"] for each in phones) == ANSWERS
+    assert phones[0].state()["view"]["vote"] == "fig"
+    phones[1].move("vote", text="apple")
+    phones[2].move("vote", text="apple")
+    wait_for_all(phones, lambda state: state["view"]["step"] == "reveal")
+    assert phones[0].state()["view"]["entries"][-1]["authors"] == ["Cyn"]
+
+
+def test_a_game_that_the_release_has_saved_is_resumed(launch, released):
+    old = launch(released, "old")
+    phones = play_until_one_vote_is_cast([old])
+    prompt = phones[0].state()["view"]["prompt"]
+    old.kill()
+    finish_the_vote(phones, launch(ROOT, "new", "resume"))
+    assert phones[0].state()["view"]["prompt"] == prompt
+
+
+@pytest.mark.parametrize("is_host_released", [True, False])
+def test_either_screen_can_host_and_the_other_takes_over(launch, released, is_host_released):
+    roots = [released, ROOT] if is_host_released else [ROOT, released]
+    host = launch(roots[0], "host")
+    backup = launch(roots[1], "backup", host.fact("ticket"))
+    backup.fact("survives_crash")
+    host.fact("survives_crash")
+    phones = play_until_one_vote_is_cast([host, backup])
+    backup.fact("step")
+    host.fact("is_host")
+    host.kill()
+    backup.fact("is_host")
+    finish_the_vote(phones, backup)
+    wait_for_all(phones, lambda state: sorted(state["view"]["scores"].values()) == [0, 1, 2])
