@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+from collections.abc import Callable
 from contextlib import aclosing, suppress
 from email.utils import formatdate
 from functools import lru_cache
@@ -133,7 +134,7 @@ class Connection:
         is_sliced = self._site.timeout_s is not None and len(response.body) > SEND_SIZE and not is_head
         data = _serialize(response, is_last=request.is_last, without_body=is_head or is_sliced)
         if response.if_undelivered is None:
-            await self._send_slices(data, response.body if is_sliced else b"")
+            await self._send_slices(data, response.body if is_sliced else b"", response.on_progress)
         elif not await self._try_to_deliver(data):
             await response.if_undelivered()
             return False
@@ -141,13 +142,17 @@ class Connection:
             response.afterwards()
         return not request.is_last
 
-    async def _send_slices(self, head: bytes, body: bytes) -> None:
+    async def _send_slices(
+        self, head: bytes, body: bytes | memoryview, on_progress: Callable[[], None] | None
+    ) -> None:
         """Send a response. With `Site.timeout_s`, a client that stops reading is treated like an idle one."""
-        for data in chain([head], (body[at : at + SEND_SIZE] for at in range(0, len(body), SEND_SIZE))):
+        for data in chain([head], (bytes(body[at : at + SEND_SIZE]) for at in range(0, len(body), SEND_SIZE))):
             if self._site.timeout_s is not None:
                 self._set_timeout(self._site.timeout_s)
                 self.idle_since = trio.current_time()
             await self._client.send(data)
+            if on_progress is not None:
+                on_progress()
 
     async def _try_to_deliver(self, data: bytes) -> bool:
         """Send a response. Return False if the client disconnected or the send timed out.
@@ -229,7 +234,7 @@ def _retryable_by_event_source(request: Request, error: Response) -> Response:
     is_event_source = request.method == "GET" and request.header(b"accept") == EVENTS
     if not is_event_source or error.content_type != JSON:
         return error
-    return Response(200, unavailable_event(json.loads(error.body)["error"]), EVENTS)
+    return Response(200, unavailable_event(json.loads(bytes(error.body))["error"]), EVENTS)
 
 
 def _serialize(response: Response, *, is_last: bool, without_body: bool = False) -> bytes:
@@ -244,7 +249,7 @@ def _serialize(response: Response, *, is_last: bool, without_body: bool = False)
         parts.append(b"connection: close\r\n")
     parts.append(b"\r\n")
     if not without_body:
-        parts.append(response.body)
+        parts.append(bytes(response.body))
     return b"".join(parts)
 
 

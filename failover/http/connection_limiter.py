@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from dataclasses import replace
 
 import trio
@@ -26,11 +27,19 @@ class ConnectionLimiter:
 
     At the limit, a new connection replaces the one that has been waiting longest for a complete request. If all
     are in use, it goes into a reserve, where a health check is answered and any other request gets 503. With
-    `address_max`, the same applies among the connections from one IP address.
+    `address_max`, the same applies among the connections from one IP address, unless that is a
+    proxy.
     """
 
-    def __init__(self, site: Site, count_max: int = CONNECTIONS_MAX, address_max: int | None = None) -> None:
+    def __init__(
+        self,
+        site: Site,
+        count_max: int = CONNECTIONS_MAX,
+        address_max: int | None = None,
+        is_proxy: Callable[[str], bool] = lambda address: False,
+    ) -> None:
         self._site = site
+        self._is_proxy = is_proxy
         self._reserve_site = replace(site, respond=self._respond_to_probe, detect_protocol=None)
         self._count_max, self._address_max = count_max, address_max or count_max
         self._regular: list[Connection] = []
@@ -40,7 +49,7 @@ class ConnectionLimiter:
         """Serve one connection until it closes."""
         connection = Connection(stream, self._site)
         rivals = [each for each in self._regular if each.address == connection.address]
-        if len(rivals) < self._address_max:
+        if len(rivals) < self._address_max or self._is_proxy(connection.address):
             rivals = self._regular if len(self._regular) >= self._count_max else []
         oldest = min(rivals, key=lambda each: each.idle_since, default=None)
         if oldest is not None and trio.current_time() - oldest.idle_since >= EVICTABLE_AFTER_S:

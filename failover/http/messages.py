@@ -27,7 +27,7 @@ class Response:
     """A complete HTTP response."""
 
     status: int = 200
-    body: bytes = b""
+    body: bytes | memoryview = b""
     content_type: str = JSON
     headers: tuple[tuple[str, str], ...] = ()
     afterwards: Callable[[], None] | None = None
@@ -36,6 +36,8 @@ class Response:
     """A cleanup function that is awaited, in place of `afterwards`, if the response could not be delivered."""
     may_be_stored: bool = False
     """Whether a browser may keep a copy for its back button and for restoring a tab."""
+    on_progress: Callable[[], None] | None = None
+    """Called whenever the client has accepted another slice of the response."""
 
 
 @dataclass(frozen=True, slots=True)

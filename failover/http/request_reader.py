@@ -108,7 +108,7 @@ class RequestReader:
         headers, target = dict(fields), head.target
         _check_headers_size(fields, len(target))
         if len(headers) < len(fields):  # a list may be split over several lines (RFC 9110, section 5.3)
-            for name in {b"if-match", b"if-none-match", b"connection"} & headers.keys():
+            for name in {b"if-match", b"if-none-match", b"connection", b"x-forwarded-for"} & headers.keys():
                 headers[name] = b", ".join(value for each, value in fields if each == name)
         head_size = len(self._raw_head) - len(self._parser.trailing_data[0])
         if _AMBIGUOUS_LINE_BREAK.search(self._raw_head, 0, head_size):

@@ -86,7 +86,7 @@ class _Monitor:
         self._pages = load_pages()
         bases = " ".join(f"/at/{number}" for number in range(len(members)))
         page = self._pages["/"]
-        body = page.body.replace(b'data-members=""', b'data-members="%b"' % bases.encode())
+        body = bytes(page.body).replace(b'data-members=""', b'data-members="%b"' % bases.encode())
         if start is not None:
             body = body.replace(b"data-members", b"data-starts data-members")
         self._pages["/"] = replace(page, body=body)

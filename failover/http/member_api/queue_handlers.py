@@ -238,7 +238,7 @@ def _with_message(
 
     `message` must already be encoded as JSON.
     """
-    head = json_response(start).body.rstrip(b"}\n")
+    head = bytes(json_response(start).body).rstrip(b"}\n")
     return Response(200, head + b', "message": ' + message + b"}\n", JSON, if_undelivered=if_undelivered)
 
 
