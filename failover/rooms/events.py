@@ -71,6 +71,43 @@ class PlayerChanged:
 
 
 @dataclass(frozen=True)
+class SeatRequested:
+    """A phone without the guest's token has asked for a guest's seat. Only an owner gets this event.
+
+    Pass it to `Room.approve` or `Room.decline`, or show `str(event)`, which leads to a page on this computer that
+    does the same. The request expires after five minutes.
+    """
+
+    name: str
+    """The name of the guest who has the seat."""
+    number: int
+    """The phone shows the same number. Ask to see it, because anyone can type a name."""
+    is_connected: bool = field(default=False, compare=False)
+    """Whether the phone that has the seat is connected, so that the request probably comes from a namesake."""
+    url: str = field(default="", compare=False)
+    """The page on which this computer can answer the request, or "" if it could not be opened."""
+    id: bytes = field(default=b"", repr=False)
+    """Identifies the request."""
+
+    def __str__(self) -> str:
+        request = f"A phone asks for {self.name}'s seat (request {self.number})."
+        if not self.url:
+            return request
+        return f"{request} To answer, open {self.url} on this computer."
+
+
+@dataclass(frozen=True)
+class SeatMoved:
+    """A guest's seat has moved to another phone: an owner has approved that, or a former phone took it back."""
+
+    name: str
+    """The guest's name."""
+
+    def __str__(self) -> str:
+        return f"{self.name}'s seat has moved to another phone."
+
+
+@dataclass(frozen=True)
 class MoveRejected:
     """One of this player's moves, or another call such as `Room.start`, has failed."""
 
@@ -234,6 +271,8 @@ RoomEvent = (
     | GameEvent
     | EventsMissed
     | PlayerChanged
+    | SeatRequested
+    | SeatMoved
     | MoveRejected
     | RulesFailed
     | HostMigrated

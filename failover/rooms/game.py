@@ -70,7 +70,10 @@ class Player:
     id: bytes
     """Identifies the player for as long as the room exists. On a computer, this is the `MemberId`."""
     is_connected: bool = True
-    """False after the player has quit, crashed or been unreachable for a few seconds."""
+    """False after the player has quit, crashed or been unreachable for a few seconds.
+
+    That includes a guest whose phone is merely locked; see `GameContext.is_away`.
+    """
     is_ready: bool = False
     """Whether the player has called `Room.ready` for the next match."""
     is_owner: bool = False
@@ -204,6 +207,13 @@ class GameContext(Protocol[Lobby]):
     @property
     def is_clock_stopped(self) -> bool:
         """Whether the clock is stopped; see `stop_clock`."""
+        ...
+
+    def is_away(self, player: Player, /) -> bool:
+        """Return whether a player is a guest who has been disconnected for less than `Game.guest_away_s`.
+
+        The phone is probably just locked, so wait for such a player as you would for a connected one.
+        """
         ...
 
     def stop_clock(self) -> None:
@@ -455,6 +465,11 @@ class Game(Generic[State]):
 
     Anyone on the network can download the files in it.
     """
+    guest_away_s: ClassVar[float] = 300
+    """For how many seconds a disconnected guest is only away, and stays in `Room.lineup`, ready or not.
+
+    A locked phone and a closed tab look the same. After this time, the next match no longer waits for the guest.
+    """
 
     def __setattr__(self, name: str, value: object) -> None:
         raise UsageError(
@@ -516,7 +531,10 @@ class Game(Generic[State]):
         """
 
     def on_disconnect(self, state: State, ctx: GameContext, /) -> None:
-        """Called when `ctx.player` quits, crashes or loses the connection during a match. The seat is kept."""
+        """Called when `ctx.player` quits, crashes or loses the connection during a match. The seat is kept.
+
+        For a guest, a locked phone is enough. If a match starts while a guest is away, this call follows `setup`.
+        """
 
     def on_reconnect(self, state: State, ctx: GameContext, /) -> None:
         """Called when `ctx.player` returns after `on_disconnect`."""

@@ -68,7 +68,9 @@ def create_room(
             environment variable, and "" forbids any relay.
         options: Network options for `failover.open_member`, such as `bind`, `port`, `addresses` and
             `settings`. With `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and
-            `guest_bind` is the IP address for `Room.url`.
+            `guest_bind` is the IP address on which it is opened. `guest_url` replaces the address in `Room.url`,
+            as in "192.168.1.5:8350" or "https://party.example.org". `guest_proxy` is the IP address or network of
+            a reverse proxy whose `X-Forwarded-For` header is trusted, or a list of them.
     """
     return _open_in_thread(
         _room_options(game, None, name=name, listed=listed, plays=plays, relay=relay, network=options)

@@ -13,7 +13,7 @@ from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
 from failover import UsageError
-from failover.rooms.events import Paused, RoomClosed, RoomEvent
+from failover.rooms.events import Paused, RoomClosed, RoomEvent, SeatRequested
 from failover.rooms.game import (
     NO_SEAT,
     Arguments,
@@ -138,6 +138,26 @@ class Room(Generic[View, Lobby, Live]):
         return self._frame.room.next_players(self._schema.game)
 
     @property
+    def absent(self) -> tuple[Player, ...]:
+        """The disconnected people who hold a seat but are not in `lineup`. There are none during a match.
+
+        Show them below `lineup`, so that the owner can see why the room is full, and `kick` them.
+        """
+        return self._frame.room.absent(self._schema.game)
+
+    def is_away(self, player: Player) -> bool:
+        """Return whether a player is a guest who has been disconnected for less than `Game.guest_away_s`."""
+        return self._frame.room.is_away(player)
+
+    @property
+    def seat_requests(self) -> tuple[SeatRequested, ...]:
+        """The phones that are waiting for `approve` or `decline`, oldest first. Only an owner has any.
+
+        Until your program uses this property, the library prints each request on the terminal.
+        """
+        return self._link.seat_requests.show(self._frame.room, self._link.id)
+
+    @property
     def spectators(self) -> tuple[str, ...]:
         """The names of those who are connected but not in `players`.
 
@@ -245,11 +265,16 @@ class Room(Generic[View, Lobby, Live]):
 
         It needs `Game.guests`, and is empty while the room is connecting. Each computer has its own address, which
         changes shortly after a kick. Until your program uses `url` or `qr_code`, the library prints both on the
-        terminal.
+        terminal. The option `guest_url` replaces the part before the code.
         """
         if not has_guests(self._schema.game):
             raise UsageError(f"a room has a url only if its game sets {self._schema.qualified('guests')} = True")
         return self._link.guest_url.show()
+
+    @property
+    def url_problem(self) -> str:
+        """A sentence on why phones probably cannot open `url`, or "". Show it in place of the QR code."""
+        return self._link.guest_url.show_problem()
 
     def qr_code(self, scale: int = 8) -> bytes:
         """Return `url` as a QR code in a PNG image, with `scale` pixels for each square."""
@@ -324,8 +349,8 @@ class Room(Generic[View, Lobby, Live]):
     def ready(self, is_ready: bool = True) -> Reply[None]:
         """Mark this player as ready for the next match. After a match, this asks for a rematch.
 
-        The match starts when all connected players are ready and there are at least `Game.min_players`. Players
-        who are disconnected at that moment become spectators.
+        The match starts when everyone in `lineup` is ready and there are at least `Game.min_players`. Those who
+        are `absent` at that moment become spectators.
         """
         return self._send("ready", commands.Ready(bool(is_ready)))
 
@@ -358,8 +383,9 @@ class Room(Generic[View, Lobby, Live]):
         A listed room also refuses that name from then on, because anyone can read its code from the list.
 
         Args:
-            seat: An item of `players` or `lineup`, a name, or a seat. The numbers after the last seat refer to
-                `spectators`, in order. "witness" or its name refers to the witness, unless a person has that name.
+            seat: An item of `players`, `lineup` or `absent`, a name, or a seat. The numbers after the last seat
+                refer to `spectators`, in order. "witness" or its name refers to the witness, unless a person has
+                that name.
         """
         if not self.is_owner:
             return self._rejected("kick", "Only the room's owner can do that.")
@@ -373,6 +399,17 @@ class Room(Generic[View, Lobby, Live]):
             which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
             return self._rejected("kick", f"There is no other player {which}.")
         return self._spawn("kick", partial(kicking.remove_member, self._link, target.id))
+
+    def approve(self, request: SeatRequested) -> Reply[None]:
+        """Give a guest's seat, and with it the guest's view, to the phone that has asked for it.
+
+        Everyone gets a `SeatMoved` event, and the phone that had the seat can take it back.
+        """
+        return self._send("approve", commands.AnswerClaim(request.id, True))
+
+    def decline(self, request: SeatRequested) -> Reply[None]:
+        """Refuse a phone's request for a guest's seat."""
+        return self._send("decline", commands.AnswerClaim(request.id, False))
 
     def continue_alone(self) -> Reply[None]:
         """End a pause without the missing players, who count as disconnected until they return.

@@ -2,35 +2,40 @@
 
 from __future__ import annotations
 
-import hashlib
 import hmac
-import ipaddress
 import re
 import unicodedata
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, TypeVar
+from functools import partial
+from typing import Any
 
 import trio
 
 from failover import Closed, MalformedBytes, Member, OutcomeUnknown
-from failover.encoding.displayed_text import displayed_name, displayed_title
-from failover.http.messages import RETRY_AFTER, HttpError, Request, Response
-from failover.net.rate_limit import TokenBucket
+from failover.http.messages import RETRY_AFTER, TEXT, HttpError, Request, Response
+from failover.logs import player_logger
 from failover.rooms.game import BOT_PREFIX, Player
-from failover.rooms.guests import report
-from failover.rooms.guests.json_values import SAFE_INTEGER, dumps, from_json_untrusted, to_json
+from failover.rooms.guests import fields, report
+from failover.rooms.guests.json_values import dumps, from_json_untrusted, to_json
+from failover.rooms.guests.limits import Limits
+from failover.rooms.guests.options import SECURE, Client, GatewayOptions
 from failover.rooms.guests.pages import Pages
+from failover.rooms.guests.ranges import requested_part
+from failover.rooms.host.guests import find_namesake, is_taking_back
 from failover.rooms.player.link import Link
 from failover.rooms.player.requests import send_command
 from failover.rooms.protocol import answers, commands
-from failover.rooms.protocol.answers import WRONG_CODE, LastCall, Outcome
+from failover.rooms.protocol.answers import NAME_TAKEN, WRONG_CODE, LastCall, Outcome
 from failover.rooms.protocol.commands import Caller, Command
+from failover.rooms.protocol.state import Claim
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch, decode_untrusted
+
+log = player_logger()
 
 HEARTBEAT_S = 1.0
 """A poll is answered after this long even without news, so that a guest notices a frozen member."""
@@ -38,24 +43,12 @@ HOST_WAIT_S = 3.0
 """How long a request waits for the host before the guest is told to try another member."""
 REQUESTS_MAX = 32
 """How many of the guests' commands can be in flight. The member's own player needs some of its 64."""
-NAME_MAX = 64
-"""The size limit for a name, in bytes of UTF-8. Members have the same limit."""
-LIMITS = {
-    "request": (100, 300),
-    "bytes": (64_000, 200_000),
-    "guess": (1, 10),
-    "all guesses": (10, 100),
-    "poll": (60, 60),
-    "call": (30, 30),
-}
-"""Each rate per second and burst. The first three count by IP address, and the last two by guest."""
 FREE_BYTES = 1024
 """The part of each body that does not count as "bytes", so that many guests can share an IP address."""
-THROTTLE_S, REFUSAL_S = 0.05, 0.5
-"""A request over a limit gets a second chance after the first time. Its refusal is delayed, to slow a flood."""
-BUCKETS_MAX = 4096
+APPROVAL_PAGE_WAIT_S = 1.0
+_COOKIE = "failover-guest"
+"""Holds a token's hash. It only shows whose phone is downloading a file, and authorizes nothing."""
 _ANY_ORIGIN = ("access-control-allow-origin", "*")  # safe, because no request is authorized by a cookie
-_T = TypeVar("_T")
 
 
 class Gateway:
@@ -64,6 +57,7 @@ class Gateway:
     def __init__(
         self,
         schema: Schema,
+        options: GatewayOptions,
         pages: Pages,
         member: Member[RoomView],
         link: Link,
@@ -71,6 +65,7 @@ class Gateway:
         on_bug: OnBug,
     ) -> None:
         self._schema = schema
+        self._options = options
         self._pages = pages
         self._member = member
         self._link = link
@@ -79,32 +74,46 @@ class Gateway:
         self._reporting = trio.StrictFIFOLock()
         """Lets the member's own tasks run between one guest's view and the next."""
         self._in_flight = trio.CapacityLimiter(REQUESTS_MAX)
-        self._buckets: dict[tuple[str, object], TokenBucket] = {}
+        self._limits = Limits()
+        self._has_warned = False
         self.active: set[bytes] = set()
         """The guests who have sent a request since this set was last cleared."""
 
     async def respond(self, request: Request) -> Response:
         """Answer any request to this member's port."""
+        client = self._options.client_of(request)
+        self._warn_about_unknown_proxy(request, client)
         try:
-            _check_host(request)
+            self._options.check_host(request)
             if request.method == "OPTIONS":  # a CORS preflight, which a JSON content type causes
-                await self._throttle("request", request.client.address)
+                await self._limits.throttle("request", client)
                 response = Response(204, headers=(("access-control-allow-headers", "content-type"),))
             elif request.path.startswith("/api/"):
-                response = Response(body=(await self._respond_to_api(request)).encode(errors="replace"))
+                response = await self._respond_to_api(request, client)
             elif request.method in ("GET", "HEAD"):
-                await self._throttle("request", request.client.address)
-                return await self._pages.respond(request.path)
+                await self._limits.throttle("request", client)
+                return await self._respond_with_file(request)
             else:
                 raise HttpError(405, "Files must be requested with GET.", ("allow", "GET, HEAD"))
         except HttpError as error:
             response = error.response
+            if "text/html" in request.header(b"accept") and not request.path.startswith("/api/"):  # a person
+                response = replace(response, body=str(error).encode(), content_type=TEXT)
             if response.status != 429:  # so that a flood of bad requests is slowed down too
                 with suppress(HttpError):
-                    await self._throttle("request", request.client.address)
+                    await self._limits.throttle("request", client)
         return replace(response, headers=(*response.headers, _ANY_ORIGIN))
 
-    async def _respond_to_api(self, request: Request) -> str:
+    async def _respond_with_file(self, request: Request) -> Response:
+        """Send a file, and count its guest as present, because downloads can hold up a browser's polls."""
+        response = requested_part(request, await self._pages.respond(request.path))
+        cookie = re.search(rf"\b{_COOKIE}=([0-9a-f]{{32}})", request.header(b"cookie"))
+        guest = cookie and self._member.state.room.find_guest(bytes.fromhex(cookie[1]))
+        if not guest:
+            return response
+        return replace(response, on_progress=partial(self.active.add, guest.id))
+
+    async def _respond_to_api(self, request: Request, client: Client) -> Response:
         handlers = {"ping": self._ping, "hello": self._hello, "join": self._join}
         handler = (handlers | {"poll": self._poll, "call": self._call}).get(name := request.path[len("/api/") :])
         if handler is None:
@@ -112,61 +121,92 @@ class Gateway:
         if request.method != "POST":
             raise HttpError(405, "The API must be called with POST.", ("allow", "POST"))
         if name in handlers:
-            await self._throttle("request", request.client.address)
+            await self._limits.throttle("request", client)
         if len(request.body) > FREE_BYTES:
-            await self._throttle("bytes", request.client.address, len(request.body) - FREE_BYTES)
+            await self._limits.throttle("bytes", client, len(request.body) - FREE_BYTES)
         if type(body := request.json()) is not dict:
             raise HttpError(400, "The request body must be a JSON object.")
         if body.get("room", self._member.state.room.public_id) != self._member.state.room.public_id:
             raise HttpError(421, "This address now belongs to another room.")
         with trio.move_on_after(HOST_WAIT_S), suppress(Closed, OutcomeUnknown):
-            return await handler(body, request.client.address)
+            response = Response(body=(await handler(body, client)).encode(errors="replace"))
+            if name == "poll" and body.get("wait") is False:  # a page's first poll
+                cookie = f"{_COOKIE}={fields.token_hash(body).hex()}; Path=/; HttpOnly; SameSite=Strict"
+                response = replace(response, headers=(("set-cookie", cookie),))
+            return response
         raise HttpError(503, "This computer cannot reach the room's host. Try another one.", RETRY_AFTER)
+
+    def _warn_about_unknown_proxy(self, request: Request, client: Client) -> None:
+        if self._options.url is None or self._options.proxies or self._has_warned:
+            return
+        if request.header(b"x-forwarded-for"):
+            self._has_warned = True
+            log.warning(
+                "all guests behind %s share one rate limit; if that is your proxy, set guest_proxy to it",
+                client.address,
+            )
 
     # --- the routes ---
 
-    async def _ping(self, body: dict[str, Any], address: str) -> str:
+    async def _ping(self, body: dict[str, Any], client: Client) -> str:
         if not self._link.connectivity.paused:
             await self._member.read_barrier()
         return dumps(
-            {"room": self._member.state.room.public_id, "is_paused": bool(self._link.connectivity.paused)}
+            {
+                "room": self._member.state.room.public_id,
+                "is_paused": bool(self._link.connectivity.paused),
+                "interruption": self._interruption(),
+            }
         )
 
-    async def _hello(self, body: dict[str, Any], address: str) -> str:
-        self._check_code(body, address)
+    async def _hello(self, body: dict[str, Any], client: Client) -> str:
+        self._check_code(body, client)
         room = self._member.state.room
-        away = [each for each in room.people if each.is_guest and not each.is_connected]
         return dumps(
             {
                 "room": room.public_id,
                 "title": self._reporter.title,
-                "members": report.addresses(room),
-                "own_addresses": room.gateways.get(self._member.id, ()),
-                "former_names": [each.name for each in away if room.guests[each.id].address == address],
+                **report.members(room),
+                "own_addresses": [each.removeprefix(SECURE) for each in room.gateways.get(self._member.id, ())],
+                "former_names": [],  # the clients of 0.3.0 expect this field
             }
         )
 
-    async def _join(self, body: dict[str, Any], address: str) -> str:
-        token_hash = _token_hash(body)
-        name = _name(body)
+    async def _join(self, body: dict[str, Any], client: Client) -> str:
+        token_hash = fields.token_hash(body)
+        name = fields.player_name(body)
         await self._member.read_barrier()
-        if self._member.state.room.find_guest(token_hash) is None:
-            code = self._check_code(body, address)
-            caller = Caller(token_hash, address, self._unix_time())
+        room = self._member.state.room
+        if room.find_guest(token_hash) is None:
+            code = room.guest_code if is_taking_back(room, token_hash, name) else self._check_code(body, client)
+            caller = Caller(token_hash, client.address, self._unix_time())
             outcome = await self._send(commands.GuestJoin(caller, code, name))
             if outcome.error is not None:
-                is_revoked = code != self._member.state.room.guest_code
-                raise HttpError(403 if is_revoked else 409, outcome.error)
+                raise await self._join_error(outcome.error, token_hash, name, code)
         return dumps({"room": self._member.state.room.public_id})
 
-    async def _poll(self, body: dict[str, Any], address: str) -> str:
-        revision = _optional_count(body, "revision")
-        event = _optional_count(body, "event")
-        guest_id = (await self._authenticate(body, address, "poll")).id
+    async def _join_error(self, reason: str, token_hash: bytes, name: str, code: str) -> HttpError:
+        room = self._member.state.room
+        if code != room.guest_code:
+            return HttpError(403, reason)
+        claim = room.find_claim(token_hash)
+        namesake = find_namesake(room, name)
+        if claim is None or namesake is None or claim.guest_id != namesake.id:
+            return HttpError(409, reason)
+        requests = self._link.seat_requests
+        if requests.pending(room, self._member.id):
+            with trio.move_on_after(APPROVAL_PAGE_WAIT_S):
+                await self._link.notifier.wait_until(lambda: requests.url)
+        return HttpError(409, self._advice(claim), details={"seat_request": claim.number})
+
+    async def _poll(self, body: dict[str, Any], client: Client) -> str:
+        revision = fields.optional_count(body, "revision")
+        event = fields.optional_count(body, "event")
+        guest_id = (await self._authenticate(body, client, "poll")).id
         if revision is not None and revision > self._member.state.room.revision:
             # If this member is still behind afterwards, the room has lost moves through `continue_alone`.
             await self._member.read_barrier()
-        if _field(body, "wait", bool, True):
+        if fields.typed(body, "wait", bool, True):
             with trio.move_on_after(HEARTBEAT_S):
                 await self._link.notifier.wait_until(lambda: self._member.state.room.revision != revision)
         else:
@@ -175,22 +215,24 @@ class Gateway:
             return dumps(self._heartbeat())
         async with self._reporting:
             view = self._member.state
-            guest = view.room.find_guest(_token_hash(body))
+            guest = view.room.find_guest(fields.token_hash(body))
             if guest is None or guest.id != guest_id:
-                raise _unknown_guest()
+                raise self._refusal(fields.token_hash(body))
             news = self._heartbeat() | self._reporter.events(view, guest, event)
             news["basis"] = f"{view.generation.hex()}-{view.room.revision}"
             return f'{dumps(news)[:-1]},"state":{self._reporter.state(view.room, guest)}}}'
 
-    async def _call(self, body: dict[str, Any], address: str) -> str:
-        guest_id = (await self._authenticate(body, address, "call")).id
-        number = _optional_count(body, "number")
-        call_id = _field(body, "id", str, "")
+    async def _call(self, body: dict[str, Any], client: Client) -> str:
+        guest_id = (await self._authenticate(body, client, "call")).id
+        number = fields.optional_count(body, "number")
+        call_id = fields.typed(body, "id", str, "")
         if not number or not re.fullmatch(r"[ -~]{0,32}", call_id):
             raise HttpError(
                 400, "A call needs a `number` of 1 or more, and an `id` of at most 32 ASCII characters."
             )
-        token_hash = _token_hash(body)
+        token_hash = fields.token_hash(body)
+        if (after := fields.optional_count(body, "after")) is not None:
+            await self._wait_for_call(guest_id, after)
         guest = self._member.state.room.guests.get(guest_id)
         last_call: LastCall | None
         if guest is not None and guest.token_hash == token_hash and number <= guest.number:
@@ -199,11 +241,11 @@ class Gateway:
             command = self._command(body)
             if not await self._includes_basis(body):
                 command = commands.Outdated()  # only the host knows whether an earlier attempt has run the call
-            caller = Caller(token_hash, address, self._unix_time())
+            caller = Caller(token_hash, client.address, self._unix_time())
             outcome = await self._send(commands.GuestCall(caller, number, call_id, command))
             last_call = answers.last_call_in(outcome)
         if last_call is None:
-            raise _unknown_guest()
+            raise self._refusal(token_hash)
         if last_call.number != number or last_call.call_id != call_id:
             message = f"Another call has used the number {last_call.number}."
             raise HttpError(409, message, details={"number": last_call.number})
@@ -211,11 +253,16 @@ class Gateway:
 
     # --- helpers ---
 
+    async def _wait_for_call(self, guest_id: bytes, number: int) -> None:
+        """Wait until a guest's call has been run, because a page that is unloading sends all calls at once."""
+        while (guest := self._member.state.room.guests.get(guest_id)) is not None and guest.number < number:
+            await self._member.state.changed.wait()
+
     async def _includes_basis(self, body: dict[str, Any]) -> bool:
         """Return whether the room's history includes the state on which the guest chose a call."""
         if body.get("basis") is None:
             return True
-        basis = re.fullmatch(r"((?:[0-9a-f]{32})?)-([0-9]{1,18})", _field(body, "basis", str))
+        basis = re.fullmatch(r"((?:[0-9a-f]{32})?)-([0-9]{1,18})", fields.typed(body, "basis", str))
         if basis is None:
             raise HttpError(400, "`basis` must be a value from a poll, unchanged.")
         generation = bytes.fromhex(basis[1])
@@ -259,11 +306,11 @@ class Gateway:
         return {"rejected": None, "value": value}
 
     def _command(self, body: dict[str, Any]) -> Command:
-        match _field(body, "type", str):
+        match fields.typed(body, "type", str):
             case "move":
                 return self._move_command(body)
             case "ready":
-                return commands.Ready(_field(body, "is_ready", bool, True))
+                return commands.Ready(fields.typed(body, "is_ready", bool, True))
             case "watch":
                 return commands.Watch(True)
             case "take_seat":
@@ -273,24 +320,24 @@ class Gateway:
             case "leave":
                 return commands.Leave()
             case "add_bot":
-                return commands.AddBot(_name({"name": "Bot"} | body))
+                return commands.AddBot(fields.player_name({"name": "Bot"} | body))
             case "kick":
-                target = _hex_field(body, "player")
+                target = fields.hex_bytes(body, "player")
                 if target.startswith(BOT_PREFIX):
                     return commands.RemoveBot(target)
                 return commands.Ban(target)
         raise HttpError(400, "`type` must be move, ready, watch, take_seat, start, add_bot, kick or leave.")
 
     def _move_command(self, body: dict[str, Any]) -> commands.Move:
-        name = _field(body, "move", str)
+        name = fields.typed(body, "move", str)
         moves = self._schema.methods["move"]
         if (move := moves.get(name)) is None:
             raise HttpError(400, f"Unknown move {name!r:.60}; the moves are: {', '.join(moves)}.")
-        if (match := _optional_count(body, "match")) is None:
+        if (match := fields.optional_count(body, "match")) is None:
             raise HttpError(400, "A move needs the number of its `match`.")
         try:
-            preset = decode_untrusted(_hex_field(body, "preset")) if "preset" in body else {}
-            given = _field(body, "arguments", dict, {})
+            preset = decode_untrusted(fields.hex_bytes(body, "preset")) if "preset" in body else {}
+            given = fields.typed(body, "arguments", dict, {})
             if type(preset) is not dict or not {*preset, *given} <= move.arguments.keys():
                 raise Mismatch(f"takes the arguments ({', '.join(move.arguments)})", name)
             arguments = {key: move.arguments[key].load(plain) for key, plain in preset.items()}
@@ -308,23 +355,24 @@ class Gateway:
         async with self._in_flight:
             return await send_command(self._member, command)
 
-    async def _authenticate(self, body: dict[str, Any], address: str, limit: str) -> Player:
-        token_hash = _token_hash(body)
+    async def _authenticate(self, body: dict[str, Any], client: Client, limit: str) -> Player:
+        token_hash = fields.token_hash(body)
         if self._member.state.room.find_guest(token_hash) is None:
-            await self._throttle("request", address)
+            await self._limits.throttle("request", client)
             await self._member.read_barrier()  # the guest may have just joined through another member
         if (guest := self._member.state.room.find_guest(token_hash)) is None:
-            raise _unknown_guest()
+            raise self._refusal(token_hash)
         self.active.add(guest.id)
-        await self._throttle(limit, guest.id)
+        await self._limits.throttle(limit, guest.id)
         return guest
 
-    def _check_code(self, body: dict[str, Any], address: str) -> str:
+    def _check_code(self, body: dict[str, Any], client: Client) -> str:
         """Return the room's code if the request has it. At the limit, even a right guess is refused."""
-        typed = unicodedata.normalize("NFKC", _field(body, "code", str)[:256])
+        typed = unicodedata.normalize("NFKC", fields.typed(body, "code", str)[:256])
         code = self._member.state.room.guest_code
         now = trio.current_time()
-        buckets = self._bucket("guess", address), self._bucket("all guesses", None)
+        # The internet and the local network are counted separately, so that neither can lock out the other.
+        buckets = self._limits.bucket("guess", client), self._limits.bucket("all guesses", client.is_forwarded)
         if not all(each.has(now) for each in buckets):
             raise HttpError(429, "Too many wrong codes. Wait a moment, and try again.", RETRY_AFTER)
         if not code or not hmac.compare_digest(
@@ -335,65 +383,27 @@ class Gateway:
             raise HttpError(403, WRONG_CODE)
         return code
 
-    async def _throttle(self, limit: str, key: object, amount: int = 1) -> None:
-        for delay_s in (THROTTLE_S, REFUSAL_S):
-            if self._bucket(limit, key).take(trio.current_time(), amount):
-                return
-            await trio.sleep(delay_s)
-        raise HttpError(429, "Too many requests. Wait a moment, and try again.", RETRY_AFTER)
+    def _refusal(self, token_hash: bytes) -> HttpError:
+        """Return the error for a token that has no seat, with what its phone can do about that."""
+        room = self._member.state.room
+        message = "You are no longer in this room."
+        details: dict[str, Any] = {}
+        former = room.find_former_phone(token_hash)
+        if former is not None and (guest := room.find(former.guest_id)) is not None:
+            message = "Your seat has moved to another phone. You can take it back."
+            details["former_name"] = guest.name
+        if (claim := room.find_claim(token_hash)) is not None:
+            message = self._advice(claim)
+            details["seat_request"] = claim.number
+        return HttpError(410, message, details=details)
 
-    def _bucket(self, limit: str, key: object) -> TokenBucket:
-        if (bucket := self._buckets.pop((limit, key), None)) is None:
-            bucket = TokenBucket(*LIMITS[limit], trio.current_time())
-        if len(self._buckets) >= BUCKETS_MAX:
-            del self._buckets[next(iter(self._buckets))]  # the least recently used
-        self._buckets[limit, key] = bucket
-        return bucket
-
-
-def _check_host(request: Request) -> None:
-    """Refuse names that a website could point at this computer in order to become its origin (DNS rebinding)."""
-    host = re.sub(r":\d*$", "", request.header(b"host")).lower()
-    if host != "localhost" and not host.endswith(".local"):
-        try:
-            ipaddress.ip_address(host.strip("[]"))
-        except ValueError:
-            raise HttpError(421, "Open this page by the computer's IP address.") from None
-
-
-def _field(body: dict[str, Any], name: str, kind: type[_T], default: _T | None = None) -> _T:
-    if type(value := body.get(name, default)) is not kind:
-        words = {str: "a string", bool: "true or false", dict: "an object"}
-        raise HttpError(400, f"`{name}` must be {words[kind]}.")
-    return value
-
-
-def _optional_count(body: dict[str, Any], name: str) -> int | None:
-    if (value := body.get(name)) is not None and (type(value) is not int or not 0 <= value <= SAFE_INTEGER):
-        raise HttpError(400, f"`{name}` must be a whole number, 0 or more.")
-    return value
-
-
-def _hex_field(body: dict[str, Any], name: str) -> bytes:
-    try:
-        return bytes.fromhex(_field(body, name, str))
-    except ValueError:
-        raise HttpError(400, f"`{name}` must be a value from the room's state, unchanged.") from None
-
-
-def _token_hash(body: dict[str, Any]) -> bytes:
-    if not re.fullmatch(r"[0-9A-Za-z_-]{32,64}", token := _field(body, "token", str)):
-        raise HttpError(400, "`token` must be 32 to 64 random letters, digits, hyphens or underscores.")
-    return hashlib.blake2b(token.encode(), digest_size=16).digest()
-
-
-def _name(body: dict[str, Any]) -> str:
-    typed = _field(body, "name", str).encode(errors="replace").decode()
-    name = displayed_name(" ".join(unicodedata.normalize("NFC", typed[:1024]).split()))
-    if not displayed_title(name) or len(name.encode()) > NAME_MAX:
-        raise HttpError(400, "That name is too long." if displayed_title(name) else "Enter a name.")
-    return name
-
-
-def _unknown_guest() -> HttpError:
-    return HttpError(410, "You are no longer in this room.")
+    def _advice(self, claim: Claim) -> str:
+        """Return the sentences for a phone whose claim is waiting for approval."""
+        room = self._member.state.room
+        owners = [each for each in room.people if each.is_owner and not each.is_guest]
+        place = " or ".join(f"{each.name}'s computer" for each in owners)
+        requests = self._link.seat_requests
+        if requests.url and not requests.is_shown and requests.pending(room, self._member.id):
+            place = f"{self._link.name}'s computer, and open {requests.url} there"
+        advice = f"If it is you, this phone needs approval: show request {claim.number} at {place}."
+        return f"{NAME_TAKEN} {advice} Otherwise, choose another name."

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import hashlib
 import mimetypes
 import re
 import sys
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 import trio
 
@@ -20,14 +22,17 @@ FILE_SIZE_MAX = 64_000_000
 READERS_MAX = 2
 POLICY = (
     "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; "
-    "img-src 'self' data: blob:; media-src 'self' data: blob:; "
-    "connect-src http:; "  # the page must reach members that join after it has loaded
+    "img-src 'self' data: blob:; media-src 'self' data: blob:; worker-src 'self' blob:; "
+    "connect-src http: https: data: blob:; "  # the page must reach members that join after it has loaded
     "object-src 'none'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 )
-_HEADERS = (("content-security-policy", POLICY), ("referrer-policy", "no-referrer"))
+_HEADERS = (("content-security-policy", POLICY), ("referrer-policy", "no-referrer"), ("accept-ranges", "bytes"))
 # The registry of Windows often has wrong types for these, and browsers then refuse the files.
 _TEXT_TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".mjs": "text/javascript"}
+_OTHER_TYPES = {".svg": "image/svg+xml", ".wasm": "application/wasm"}
 _BYTE_ORDER_MARKS = (b"\xff\xfe", b"\xfe\xff")
+_CODE_AND_PUNCTUATION = re.compile(r"(/[0-9A-Za-z_-]+)[^\w-]+")
+"""A link that was pasted into a sentence may have taken the full stop or a bracket along."""
 
 
 class Pages:
@@ -43,7 +48,7 @@ class Pages:
 
     async def respond(self, path: str) -> Response:
         """Return the file for a request's path. Any word in place of a file name may be a room's code."""
-        if found := re.fullmatch(r"(/[\w-]+)/", path, re.ASCII):
+        if found := _CODE_AND_PUNCTUATION.fullmatch(unquote(path)):
             return Response(302, headers=(("location", found[1]),))
         name = from_path(path[1:], "the file name") if "." in path or "/" in path[1:] else "index.html"
         try:
@@ -70,12 +75,14 @@ class Pages:
 
 def _response_for(file: Path) -> Response:
     body = file.read_bytes()
-    kind = mimetypes.guess_type(file.name)[0] or "application/octet-stream"
-    if text_type := _TEXT_TYPES.get(file.suffix.lower()):
+    suffix = file.suffix.lower()
+    kind = _OTHER_TYPES.get(suffix) or mimetypes.guess_type(file.name)[0] or "application/octet-stream"
+    if text_type := _TEXT_TYPES.get(suffix):
         kind = f"{text_type}; charset=utf-8"
         if body.startswith(_BYTE_ORDER_MARKS):  # browsers read a module as UTF-8, whatever its mark says
             body = body.decode("utf-16", "replace").encode()
-    return Response(200, body, kind, _HEADERS, may_be_stored=True)
+    etag = hashlib.blake2b(body, digest_size=12).hexdigest()  # equal on all computers behind one proxy
+    return Response(200, body, kind, (*_HEADERS, ("etag", f'"{etag}"')), may_be_stored=True)
 
 
 def _page_folder(game: type[Game[Any]]) -> Path:

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from failover import MalformedBytes
-from failover.rooms.events import RulesFailed
+from failover.rooms.events import RulesFailed, SeatMoved
 from failover.rooms.failures import is_interruption
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
+from failover.rooms.guests.options import SECURE
 from failover.rooms.player.frame import Frame
 from failover.rooms.protocol.answers import bug_reason, public_reason
-from failover.rooms.protocol.state import FAILURE, RoomState
+from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.actions import Input, Offer, lobby_offers, match_offers
 from failover.rooms.rules.calls import OnBug
@@ -53,32 +54,43 @@ class Reporter:
         recorded = view.events.between(max(after, saved_types(view.room).stale_events), last)
         values = []
         failures = []
+        announcements = []
         has_missed = len(recorded) != last - after
         for event in recorded:
             if event.to == FAILURE:
                 failures.append(str(RulesFailed(event.value.decode(errors="replace"))))
+            elif event.to == SEAT_MOVED:
+                announcements.append(_seat_moved(event.value.decode(errors="replace"), guest))
             elif event.to is None or guest.id in event.to:
                 try:
                     values.append(to_json(self._schema.event.decode_untrusted(event.value)))
                 except (Mismatch, MalformedBytes):  # the host's rules have another `event_type`
                     has_missed = True
-        return {"event": last, "events": values, "failures": failures, "has_missed_events": has_missed}
+        return {
+            "event": last,
+            "events": values,
+            "failures": failures,
+            "announcements": announcements,
+            "has_missed_events": has_missed,
+        }
 
     def _public_part(self, room: RoomState) -> dict[str, Any]:
         game = self._game
         screens = room.screens(self._game)
         rules = ("min_players", "max_players", "max_spectators", "join_in_progress")
+        spectators = [each for each in room.spectators if each.is_connected and each not in screens]
         has_bots = has_actions(type(game)) or type(game).run_on_host is not Game.run_on_host
         return {
             "title": self.title,
             "rules": {name: getattr(game, name) for name in rules} | {"has_bots": has_bots},
-            "members": addresses(room),
+            **members(room),
             "phase": room.phase,
             "is_clock_stopped": room.clock.is_stopped,
             "match": room.match,
-            "players": to_json(room.players),
-            "lineup": to_json(room.next_players(game)),
-            "spectators": to_json([each for each in room.spectators if each.is_connected and each not in screens]),
+            "players": _players(room, room.players),
+            "lineup": _players(room, room.next_players(game)),
+            "absent": _players(room, room.absent(game)),
+            "spectators": _players(room, spectators),
             "lobby": self._guarded("the lobby", lambda: to_json(Frame(self._schema, room, None).lobby)),
             "result": self._guarded("the result", lambda: to_json(RESULT.load(room.result))),
         }
@@ -88,7 +100,7 @@ class Reporter:
         view = self._schema.qualified("view")
         actions = self._schema.qualified("actions")
         return {
-            "player": to_json(room.as_current(guest, self._game)),
+            "player": _player(room, room.as_current(guest, self._game)),
             "seat": None if guest.is_spectator else guest.seat,
             "number": room.guests[guest.id].number,
             "view": self._guarded(view, lambda: to_json(Frame(self._schema, room, guest).view), problems),
@@ -117,10 +129,34 @@ class Reporter:
         return list(map(_describe, offers))
 
 
-def addresses(room: RoomState) -> list[str]:
-    """Return the addresses of all gateways, with those of the connected members first."""
-    members = sorted(room.people, key=lambda each: not each.is_connected)
-    return list(dict.fromkeys(each for member in members for each in room.gateways.get(member.id, ())))
+def members(room: RoomState) -> dict[str, list[str]]:
+    """Return the fields that list the gateways' addresses, with those of the connected members first."""
+    connected = _addresses(room, (each for each in room.people if each.is_connected))
+    everything = list(dict.fromkeys([*connected, *_addresses(room, room.people)]))
+    return {
+        "members": [each for each in everything if not each.startswith(SECURE)],
+        "secure_members": [each.removeprefix(SECURE) for each in everything if each.startswith(SECURE)],
+        "connected_members": [each.removeprefix(SECURE) for each in connected],
+    }
+
+
+def _addresses(room: RoomState, people: Iterable[Player]) -> list[str]:
+    return [address for each in people for address in room.gateways.get(each.id, ())]
+
+
+def _player(room: RoomState, player: Player) -> dict[str, Any]:
+    fields: Any = to_json(player)
+    return {**fields, "is_away": room.is_away(player)}
+
+
+def _players(room: RoomState, players: Iterable[Player]) -> list[dict[str, Any]]:
+    return [_player(room, each) for each in players]
+
+
+def _seat_moved(name: str, recipient: Player) -> str:
+    if name == recipient.name:
+        return "Your seat has moved to this phone."
+    return str(SeatMoved(name))
 
 
 def timers(room: RoomState, now: float) -> list[dict[str, Any]]:

@@ -1,13 +1,14 @@
 """What runs only on the host: it turns commands into changes.
 
-The first five modules decide what a command does. They do no I/O, so `LocalRoom` uses them too.
+The first six modules decide what a command does. They do no I/O, so `LocalRoom` uses them too.
 
     draft.py            the room while one command is running
     seating.py          arrivals, departures, seats and the start of a match
+    claims.py           moves a guest's seat to another phone
     guests.py           admits guests, and runs each of their calls once
     ticker.py           schedules the `@tick` methods
     referee.py          checks the sender, and dispatches each command
-    guest_presence.py   decides which guests are connected
+    guest_presence.py   decides which guests are connected, and for how long the room waits
     appending.py        appends entries to the log
     stalls.py           keeps slow calls off the clock
     loop_log.py         logs each problem of a loop once

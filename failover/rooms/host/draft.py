@@ -58,13 +58,16 @@ class Draft:
         """The reading of the game's clock at which the command runs."""
 
     def attempt(self, action: Callable[[], object]) -> Outcome:
-        """Call `action`. If it is rejected, undo its changes."""
+        """Call `action`. If it raises a rejection, undo its changes. It returns a value or a whole `Outcome`."""
         unchanged = self.room
         try:
-            return Outcome(value=action())
+            result = action()
         except (InvalidMove, Mismatch, MalformedBytes) as rejection:
             self.room = unchanged
             return Outcome(error=reason_of(rejection))
+        if isinstance(result, Outcome):
+            return result
+        return Outcome(value=result)
 
     def player(self, player_id: bytes | None) -> Player:
         """Return the player, bot or spectator with this id, or raise InvalidMove."""
@@ -108,8 +111,12 @@ class Draft:
 
     def announce_failure(self, name: str) -> None:
         """Send `RulesFailed` to everyone."""
+        self.announce(FAILURE, self.schema.qualified(name))
+
+    def announce(self, kind: tuple[bytes, ...], text: str) -> None:
+        """Send one of the library's own events to everyone. `kind` takes the place of its recipients."""
         room = self.room
-        event = Emitted(room.event_count + 1, room.stage, FAILURE, self.schema.qualified(name).encode())
+        event = Emitted(room.event_count + 1, room.stage, kind, text.encode())
         self.room = replace(room, events=(*room.events, event), event_count=event.number)
 
     def fire_timers(self) -> None:

@@ -5,18 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from failover.encoding.displayed_text import displayed_title
 from failover.rooms.codes import is_same_name
 from failover.rooms.game import GUEST_PREFIX, NO_SEAT, InvalidMove, Player
-from failover.rooms.host import seating
+from failover.rooms.host import claims, seating
 from failover.rooms.host.draft import Draft
-from failover.rooms.protocol.answers import WRONG_CODE, GuestAnswer, LastCall
+from failover.rooms.protocol.answers import NAME_TAKEN, WRONG_CODE, GuestAnswer, LastCall, Outcome
 from failover.rooms.protocol.commands import AnnounceGateway, Command, GuestCall, GuestJoin, Move
-from failover.rooms.protocol.state import Guest
+from failover.rooms.protocol.state import Guest, RoomState
 
 GUESTS_MAX = 56
 """Guests never say goodbye, so at this count a newcomer replaces a disconnected spectator."""
-RECLAIM_S = 600.0
-"""How long after a guest's last call the seat can be reclaimed by name from another IP address."""
 
 
 def run_once(draft: Draft, call: GuestCall, dispatch: Callable[[Command, bytes], object]) -> LastCall | None:
@@ -31,8 +30,7 @@ def run_once(draft: Draft, call: GuestCall, dispatch: Callable[[Command, bytes],
     guest = draft.room.guests[player.id]
     if call.number <= guest.number:
         return guest.last_call
-    if not player.is_connected:
-        _reconnect(draft, player)
+    seating.reconnect(draft, player)
     outcome = draft.attempt(lambda: dispatch(call.command, player.id))
     move = call.command.name if isinstance(call.command, Move) else None
     guest = replace(
@@ -44,7 +42,7 @@ def run_once(draft: Draft, call: GuestCall, dispatch: Callable[[Command, bytes],
         reply=GuestAnswer(move, outcome).encode(),
     )
     if player.id in draft.room.guests:  # the call may have removed the guest
-        _store(draft, player.id, guest)
+        draft.room = replace(draft.room, guests=draft.room.guests | {player.id: guest})
     return guest.last_call
 
 
@@ -59,25 +57,41 @@ def announce_gateway(draft: Draft, command: AnnounceGateway, member: Player) -> 
     draft.room = room.seated(room.players, room.spectators)  # this makes a screen an owner
 
 
-def join(draft: Draft, command: GuestJoin) -> None:
-    """Add a guest. One whose name is taken may be reclaiming their own seat."""
+def join(draft: Draft, command: GuestJoin) -> Outcome:
+    """Add a guest. A phone that gives the name of another guest may be asking for its own seat."""
     room = draft.room
     caller = command.caller
     if room.find_guest(caller.token_hash) is not None:
-        return  # a retry
+        return Outcome()  # a retry
+    if is_taking_back(room, caller.token_hash, command.name):  # the token is enough, even after a kick
+        claims.take_back(draft, caller.token_hash)
+        return Outcome()
     if not command.guest_code or command.guest_code != room.guest_code:
         raise InvalidMove(WRONG_CODE)
-    guest = Guest(caller.token_hash, caller.address, caller.unix_time, room.event_count)
-    for person in room.people:
-        if is_same_name(person.name, command.name):
-            _reclaim(draft, person, guest)
-            return
+    if (namesake := find_namesake(room, command.name)) is not None:
+        claim = claims.add(draft, namesake, caller.token_hash)
+        advice = f"If it is you, ask a player at a computer to approve request {claim.number}, and join again."
+        return Outcome(error=f"{NAME_TAKEN} {advice}")
     if len(room.guests) >= GUESTS_MAX:
         _evict_spectator(draft)
     seating.check_place(draft)
     newcomer = Player(NO_SEAT, command.name, GUEST_PREFIX + b"%d" % room.revision)
-    _store(draft, newcomer.id, guest)
+    claims.bind(draft, newcomer.id, Guest(caller.token_hash, caller.address, caller.unix_time, room.event_count))
     seating.admit(draft, newcomer, plays=True)
+    return Outcome()
+
+
+def is_taking_back(room: RoomState, token_hash: bytes, name: str) -> bool:
+    """Return whether a phone that joins with this name asks for a seat that its token once had."""
+    former = room.find_former_phone(token_hash)
+    namesake = find_namesake(room, name)
+    return former is not None and namesake is not None and namesake.id == former.guest_id
+
+
+def find_namesake(room: RoomState, name: str) -> Player | None:
+    """Return the person whose name looks like `name`. Of several, that is the one with exactly this name."""
+    similar = [each for each in room.people if is_same_name(displayed_title(each.name), displayed_title(name))]
+    return min(similar, key=lambda each: each.name != name, default=None)
 
 
 def remove(draft: Draft, guest: Player) -> None:
@@ -88,37 +102,9 @@ def remove(draft: Draft, guest: Player) -> None:
 
 
 def _evict_spectator(draft: Draft) -> None:
+    holders = draft.room.seat_holders(draft.game)
     for spectator in draft.room.spectators:
-        if spectator.is_guest and not spectator.is_connected:
+        if spectator.is_guest and not spectator.is_connected and spectator not in holders:
             seating.remove(draft, spectator)
             return
     raise InvalidMove("The room is full.")
-
-
-def _reclaim(draft: Draft, player: Player, claim: Guest) -> None:
-    """Give a disconnected guest's seat a new token, because the browser cannot reach the one that it stored.
-
-    A name is no secret, so the claim must also come from the same IP address while the seat is in use.
-    """
-    guest = draft.room.guests.get(player.id)
-    if guest is None or (player.is_connected and claim.address != guest.address):
-        raise InvalidMove("Another player has that name.")
-    if player.is_connected:
-        raise InvalidMove("That player is still connected. If it is you, wait a few seconds and try again.")
-    wait_s = guest.called_at + RECLAIM_S - claim.called_at
-    if claim.address != guest.address and wait_s > 0:
-        raise InvalidMove(
-            f"That name belongs to a player on another phone. Use that phone, choose another name, or try "
-            f"again in {wait_s // 60 + 1:.0f} min."
-        )
-    _store(draft, player.id, claim)
-    _reconnect(draft, player)
-
-
-def _reconnect(draft: Draft, player: Player) -> None:
-    seating.set_connected(draft, player, True)
-    seating.fill_seats(draft)
-
-
-def _store(draft: Draft, player_id: bytes, guest: Guest) -> None:
-    draft.room = replace(draft.room, guests=draft.room.guests | {player_id: guest})

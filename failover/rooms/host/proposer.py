@@ -179,6 +179,8 @@ class Proposer:
         if people != self._people:
             await self._propose(commands.Members(tuple(people)))
             self._people = people
+        for command in self._guests.expired(self._room, self._schema.game.guest_away_s):
+            await self._propose(command)
 
     async def _count_absent(self, newcomers: Sequence[Presence]) -> None:
         """Record how many of the newcomers have been disconnected for `ENTRY_S`."""

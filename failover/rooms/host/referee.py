@@ -8,7 +8,7 @@ from functools import partial
 from typing import assert_never
 
 from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
-from failover.rooms.host import guests, seating
+from failover.rooms.host import claims, guests, seating
 from failover.rooms.host.draft import Draft, Pace
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
@@ -89,7 +89,7 @@ class Referee:
             case commands.GuestCall():
                 return guests.run_once(draft, command, partial(self._dispatch, draft))
             case commands.GuestJoin():
-                guests.join(draft, command)
+                return guests.join(draft, command)
             case commands.Tick():
                 pass
             case commands.Malformed():
@@ -123,6 +123,9 @@ class Referee:
                 self._enter(draft, command)
             case commands.Absent():
                 draft.room = replace(draft.room, absent_members=command.count)
+            case commands.Expire():
+                claims.withdraw(draft, command.key)
+                seating.stop_waiting(draft, command.key)
             case commands.BotMove():
                 if not 0 <= command.seat < len(draft.room.players):
                     raise InvalidMove("There is no such seat.")
@@ -190,6 +193,8 @@ def _run_owner_command(draft: Draft, command: OwnerCommand, player: Player) -> o
             seating.start_if_ready(draft)
         case commands.Ban():
             _ban(draft, draft.room.find(command.player_id), player)
+        case commands.AnswerClaim():
+            claims.answer(draft, command, player)
         case _:
             assert_never(command)
     return None

@@ -60,12 +60,31 @@ def update_members(draft: Draft, people: Sequence[Presence]) -> None:
 
 def set_connected(draft: Draft, player: Player, is_connected: bool) -> None:
     """Record that a person has disconnected or reconnected."""
+    was_away = draft.room.is_away(player)
+    away = [each for each in draft.room.away if each != player.id]
+    if player.is_guest and not is_connected and draft.game.guest_away_s:
+        away.append(player.id)
+    draft.room = replace(draft.room, away=tuple(away))
     player = replace(player, is_connected=is_connected)
-    if player.is_spectator and is_connected:
+    if player.is_spectator and is_connected and not was_away:
         _enqueue(draft, player)  # the free seats may have been promised to others meanwhile
         return
     draft.room = draft.room.updated(player)
     draft.notify_game("on_reconnect" if is_connected else "on_disconnect", player.seat)
+
+
+def reconnect(draft: Draft, guest: Player) -> None:
+    """Record that a guest is connected, without waiting for the gateways' reports."""
+    if not guest.is_connected:
+        set_connected(draft, guest, True)
+        fill_seats(draft)
+
+
+def stop_waiting(draft: Draft, guest_id: bytes) -> None:
+    """Record that a guest has been disconnected for `Game.guest_away_s`. This frees no seat."""
+    if guest_id in draft.room.away:
+        draft.room = replace(draft.room, away=tuple(each for each in draft.room.away if each != guest_id))
+        try_to_start(draft)
 
 
 def add_bot(draft: Draft, name: str) -> None:
@@ -109,6 +128,8 @@ def fill_seats(draft: Draft) -> None:
     for spectator in draft.room.spectators:
         if not draft.room.is_available(spectator) or spectator.id in draft.room.refusals:
             continue
+        if draft.room.phase == "playing" and not spectator.is_connected:
+            continue  # a running match must not start to wait for a guest who is away
         seated = draft.room.with_seat_for(spectator, draft.game)
         if seated is not None:
             _take_seat(draft, spectator.id, seated)
@@ -142,7 +163,7 @@ def start_if_ready(draft: Draft) -> None:
     if draft.room.phase == "playing" or len(lineup) < draft.game.min_players:
         return
     people = [each for each in lineup if not each.is_bot]
-    if people and all(each.is_ready for each in people):
+    if any(each.is_connected for each in people) and all(each.is_ready for each in people):
         start(draft)
 
 
@@ -163,3 +184,6 @@ def start(draft: Draft) -> None:
         start_refusal="",
     )
     draft.call("setup")
+    for player in draft.room.players:
+        if not player.is_connected:  # games rely on this call to precede `on_reconnect`
+            draft.notify_game("on_disconnect", player.seat)

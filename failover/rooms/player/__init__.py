@@ -14,6 +14,7 @@
     connectivity.py   pauses, splits and host migrations
     invitation.py     the room's code, ticket and listing
     guest_url.py      the address for phones
+    seat_requests.py  the phones that are waiting for an owner's approval
     link.py           connects these parts to the current member
     kicking.py        removes another computer
 """

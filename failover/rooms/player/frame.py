@@ -9,11 +9,19 @@ from typing import Any
 
 from failover import MalformedBytes
 from failover.logs import player_logger
-from failover.rooms.events import EventsMissed, GameEvent, PhaseChanged, RoomEvent, RulesFailed, StateChanged
+from failover.rooms.events import (
+    EventsMissed,
+    GameEvent,
+    PhaseChanged,
+    RoomEvent,
+    RulesFailed,
+    SeatMoved,
+    StateChanged,
+)
 from failover.rooms.game import Player
 from failover.rooms.player.transitions import events_between
 from failover.rooms.protocol.event_log import Inbox
-from failover.rooms.protocol.state import FAILURE, Emitted, RoomState
+from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch
 
@@ -101,6 +109,8 @@ class Reader:
     def _decode(self, event: Emitted) -> RoomEvent:
         if event.to == FAILURE:
             return RulesFailed(event.value.decode(errors="replace"))
+        if event.to == SEAT_MOVED:
+            return SeatMoved(event.value.decode(errors="replace"))
         try:
             return GameEvent(self._schema.event.decode_untrusted(event.value)) if event.value else EventsMissed()
         except (Mismatch, MalformedBytes) as error:

@@ -24,6 +24,7 @@ from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.outbox import MUST_UPDATE, Outbox
 from failover.rooms.player.publisher import Publisher
 from failover.rooms.player.requests import send_command
+from failover.rooms.player.seat_requests import SeatRequests
 from failover.rooms.protocol.commands import Tick, WatcherTick
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.play import count_discarded
@@ -69,6 +70,7 @@ class Link:
         self.connectivity = Connectivity(self.notifier, continue_after_s)
         self.invitation = RoomInvitation(schema.game, self.notifier)
         self.guest_url = GuestUrl(self.notifier)
+        self.seat_requests = SeatRequests()
 
         self.name = name
         self._plays = plays

@@ -9,6 +9,7 @@ from failover.rooms.values.conversion import decode_untrusted, encode
 
 WRONG_CODE = "This code is not valid. Scan the QR code again."
 OUTDATED = "That was chosen in another copy of the game, so it had no effect."
+NAME_TAKEN = "Another player has that name."
 _BUG_MARKER = "Bug in "
 """Part of the protocol: gateways of every release recognize an unexpected exception by this start of a reason."""
 
@@ -17,7 +18,10 @@ class Outcome(NamedTuple):
     """What became of one command, or of one move in a batch."""
 
     error: str | None = None
-    """The reason for the player if the command was rejected, in which case it changed nothing."""
+    """The reason for the player if the command was rejected, in which case it changed nothing.
+
+    The exception is a `GuestJoin` that has left a claim. To a gateway of 0.3.0, no error means a seat.
+    """
     value: object = None
     """Plain data, whose meaning depends on the command."""
 

@@ -26,7 +26,13 @@ CHUNK_SIZE = 60_000
 TYPES_PREFIX = "This is not a player's name, but the types of the values in this room: "
 """Marks `RoomState.types` among the banned names; see `encode_room`. It is longer than any name."""
 _EXTRAS_PREFIX = "This is not a player's name, but fields that older libraries do not know: "
-_EXTRAS = {"clock": {"offset": 0.0, "stopped_at": None}, "inputs": []}
+_EXTRAS = {
+    "clock": {"offset": 0.0, "stopped_at": None},
+    "inputs": [],
+    "away": [],
+    "claims": [],
+    "former_phones": [],
+}
 """The fields that failover 0.3.0 lacks, with their defaults. Other values travel among the banned names too."""
 _PART = b"P"
 _CHANGE = b"C"

@@ -111,6 +111,14 @@ class Ban:
     player_id: bytes
 
 
+@dataclass(frozen=True)
+class AnswerClaim:
+    """Gives a guest's seat to the phone that has claimed it, or declines to. A guest cannot send this."""
+
+    token_hash: bytes
+    is_approved: bool
+
+
 # --- from the host itself ---
 
 
@@ -146,6 +154,14 @@ class Absent:
 
 
 @dataclass(frozen=True)
+class Expire:
+    """Ends the wait for a guest who is away, or for the answer to a claim."""
+
+    key: bytes
+    """The guest's id, or the claim's token hash."""
+
+
+@dataclass(frozen=True)
 class BotMove:
     """A move that `Game.run_on_host` makes for a seat."""
 
@@ -175,7 +191,7 @@ class Caller(NamedTuple):
 
 @dataclass(frozen=True)
 class GuestJoin:
-    """Adds a guest, or returns a seat to one who has lost the token."""
+    """Adds a guest. With the name of an existing guest, it claims that seat or takes it back."""
 
     caller: Caller
     guest_code: str
@@ -212,10 +228,10 @@ class Malformed:
     reason: str = MALFORMED
 
 
-OwnerCommand = Start | ListRoom | AddBot | RemoveBot | Ban
+OwnerCommand = Start | ListRoom | AddBot | RemoveBot | Ban | AnswerClaim
 PlayerCommand = Move | Ready | Watch | WatcherTick | AnnounceGateway | Leave | Outdated | OwnerCommand
 """The commands whose sender must be in the room."""
-HostCommand = Members | Enter | Absent | BotMove
+HostCommand = Members | Enter | Absent | Expire | BotMove
 Command = PlayerCommand | HostCommand | Batch | Tick | GuestJoin | GuestCall | Malformed
 
 _PEOPLE = Converter(tuple[Presence, ...], "members")
@@ -272,12 +288,16 @@ def _to_plain(command: Command) -> list[object]:  # noqa: PLR0912  # one branch 
             return ["remove bot", command.bot_id]
         case Ban():
             return ["ban", command.player_id]
+        case AnswerClaim():
+            return ["answer claim", command.token_hash, command.is_approved]
         case Members():
             return ["members", [list(each) for each in command.people]]
         case Enter():
             return ["enter", command.member_id, command.name, command.plays]
         case Absent():
             return ["absent", command.count]
+        case Expire():
+            return ["expire", command.key]
         case BotMove():
             return ["bot", command.seat, *_move_fields(command.move)]
         case AnnounceGateway():
@@ -320,6 +340,8 @@ def _from_plain(plain: object, *, is_nested: bool = False) -> Command:  # noqa: 
             return RemoveBot(bot_id)
         case ["ban", bytes(player_id)]:
             return Ban(player_id)
+        case ["answer claim", bytes(token_hash), bool(is_approved)]:
+            return AnswerClaim(token_hash, is_approved)
         case ["members", people]:
             with suppress(Mismatch):
                 return Members(_PEOPLE.load(people))
@@ -327,6 +349,8 @@ def _from_plain(plain: object, *, is_nested: bool = False) -> Command:  # noqa: 
             return Enter(member_id, name, plays)
         case ["absent", int(count)]:
             return Absent(count)
+        case ["expire", bytes(key)]:
+            return Expire(key)
         case ["bot", int(seat), int(match), str(name), bytes(arguments)]:
             return BotMove(seat, Move(match, name, arguments))
         case ["gateway", list(addresses), str(public_id), str(guest_code)]:

@@ -14,7 +14,7 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import Any, NamedTuple
 
-from failover.rooms.protocol.state import FAILURE, Emitted, RoomState
+from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
 from failover.rooms.values.conversion import Converter, Plain
 
 KEPT_MAX, KEPT_SIZE_MAX = 1024, 256_000
@@ -128,7 +128,8 @@ class Inbox:
         with self._lock:
             if event.number > self._last + 1:
                 self._unread.append(replace(MISSED, number=event.number))
-            if event.number > self._last and (event.to is None or event.to == FAILURE or self._member in event.to):
+            is_recipient = event.to is None or event.to in (FAILURE, SEAT_MOVED) or self._member in event.to
+            if event.number > self._last and is_recipient:
                 self._unread.append(event)
                 self._size += len(event.value)
             self._last = max(self._last, event.number)

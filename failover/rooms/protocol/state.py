@@ -18,6 +18,8 @@ from failover.rooms.values.conversion import Converter, Plain, encode
 SCREENS_MAX = 8
 FAILURE = (b"failure",)
 """The recipients of an event whose value names a method that has failed. Older libraries deliver it to no one."""
+SEAT_MOVED = (b"seat moved",)
+"""Likewise for an event whose value is the name of a guest who now plays on another phone."""
 
 
 @dataclass(frozen=True)
@@ -65,6 +67,25 @@ class Guest:
     def last_call(self) -> LastCall:
         """The fields with which a gateway answers the guest."""
         return LastCall(self.number, self.call_id, self.reply)
+
+
+@dataclass(frozen=True)
+class Claim:
+    """A request for a guest's seat, from a phone that lacks the token. An owner at a computer must answer it."""
+
+    guest_id: bytes
+    token_hash: bytes
+    number: int
+    """The phone shows this number, so that the owner can tell it from another phone that has typed the name."""
+
+
+@dataclass(frozen=True)
+class FormerPhone:
+    """A phone whose seat an owner has given to another one. Its token can take the seat back."""
+
+    guest_id: bytes
+    guest: Guest
+    """The record from before the handover, so that a late copy of one of the phone's calls never runs again."""
 
 
 @dataclass(frozen=True)
@@ -124,6 +145,11 @@ class RoomState:
     clock: GameClock = GameClock()
     inputs: tuple[int, ...] = ()
     """For each seat, a checksum of the last live value with which the rules changed the room, or 0."""
+    away: tuple[bytes, ...] = ()
+    """The ids of the guests whose `Game.guest_away_s` is running. An older host leaves stale ids here."""
+    claims: tuple[Claim, ...] = ()
+    former_phones: tuple[FormerPhone, ...] = ()
+    """Oldest first."""
 
     @property
     def stage(self) -> int:
@@ -149,6 +175,18 @@ class RoomState:
         """Return the guest whose token has this hash."""
         return next((self.find(key) for key, each in self.guests.items() if each.token_hash == token_hash), None)
 
+    def find_claim(self, token_hash: bytes) -> Claim | None:
+        """Return the unanswered claim of the phone whose token has this hash."""
+        return next((each for each in self.claims if each.token_hash == token_hash), None)
+
+    def find_former_phone(self, token_hash: bytes) -> FormerPhone | None:
+        """Return the phone whose token has this hash, if it can take a seat back."""
+        return next((each for each in self.former_phones if each.guest.token_hash == token_hash), None)
+
+    def is_away(self, player: Player) -> bool:
+        """See `GameContext.is_away`."""
+        return not player.is_connected and player.id in self.away
+
     def seated(self, players: Iterable[Player], spectators: Iterable[Player]) -> RoomState:
         """Return the room with these players and spectators. This numbers the seats and picks the owner."""
         players = list(players)
@@ -157,6 +195,8 @@ class RoomState:
         ranked = sorted(people, key=lambda each: not each.is_connected)
         owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]
         owners += [each for each in people if each.id in self.watchers and each.id in self.gateways]  # the screens
+
+        ids = {each.id for each in people}
 
         def placed(player: Player, seat: int) -> Player:
             return replace(player, seat=seat, is_owner=any(player is each for each in owners))
@@ -168,6 +208,9 @@ class RoomState:
             watchers=tuple(each.id for each in people if each.id in self.watchers),
             guests={each.id: self.guests[each.id] for each in people if each.id in self.guests},
             gateways={each.id: self.gateways[each.id] for each in people if each.id in self.gateways},
+            away=tuple(each for each in self.away if each in ids),
+            claims=tuple(each for each in self.claims if each.guest_id in ids),
+            former_phones=tuple(each for each in self.former_phones if each.guest_id in ids),
         )
 
     def updated(self, player: Player) -> RoomState:
@@ -227,14 +270,14 @@ class RoomState:
         return replace(self, watchers=tuple(each for each in self.watchers if each != player.id))
 
     def is_available(self, player: Player) -> bool:
-        """Return whether a person or a bot is connected and wants a seat."""
-        return player.is_connected and player.id not in self.watchers
+        """Return whether a person or a bot wants a seat, and is connected or only away."""
+        return (player.is_connected or self.is_away(player)) and player.id not in self.watchers
 
     def seat_holders(self, game: Game[Any]) -> list[Player]:
         """Return the people and bots who have a seat.
 
         A player keeps a seat while disconnected, until the next match starts. After a match, the free seats belong
-        to the connected spectators. A disconnected spectator may never return, and therefore holds nothing.
+        to the available spectators. Any other spectator may never return, and therefore holds nothing.
         """
         players = [each for each in self.players if not each.has_left and each.id not in self.watchers]
         waiting = [each for each in self.spectators if self.is_available(each) and self.phase == "over"]
@@ -247,8 +290,14 @@ class RoomState:
         return max(0, game.max_players - len(self.seat_holders(game)))
 
     def lineup(self, game: Game[Any]) -> list[Player]:
-        """Return who would play if a match started now. Spectators replace the disconnected seat holders."""
+        """Return who would play if a match started now. Spectators replace the `absent` seat holders."""
         return list(filter(self.is_available, (*self.players, *self.spectators)))[: game.max_players]
+
+    def absent(self, game: Game[Any]) -> tuple[Player, ...]:
+        """Return the seat holders whom the next match would leave out. There are none during a match."""
+        if self.phase == "playing":
+            return ()
+        return tuple(each for each in self.seat_holders(game) if not self.is_available(each))
 
     def next_players(self, game: Game[Any]) -> tuple[Player, ...]:
         """Return the `lineup`, with the seats that it would get."""

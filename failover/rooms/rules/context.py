@@ -88,6 +88,10 @@ class CallContext:
         """See `GameContext.is_clock_stopped`."""
         return self._room.clock.is_stopped
 
+    def is_away(self, player: Player, /) -> bool:
+        """See `GameContext.is_away`."""
+        return self._room.is_away(player)
+
     def stop_clock(self) -> None:
         """See `GameContext.stop_clock`."""
         self._require_match("stop_clock")

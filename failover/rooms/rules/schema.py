@@ -239,6 +239,8 @@ def _check_attributes(kind: type[Game[Any]]) -> None:
     if type(kind.version) is not int or not 1 <= kind.version <= GAME_VERSION_MAX:
         raise UsageError(f"{name}.version must be an integer from 1 to {GAME_VERSION_MAX:,}, got {kind.version!r}")
     check_delay(f"{name}.continue_after_s", kind.continue_after_s)
+    if not isinstance(kind.guest_away_s, int | float) or not kind.guest_away_s >= 0:
+        raise UsageError(f"{name}.guest_away_s must be a number of seconds, 0 or more, got {kind.guest_away_s!r}")
     for hook in _HOOKS:
         if inspect.iscoroutinefunction(getattr(kind, hook)):
             raise UsageError(f"{name}.{hook} must not be async")

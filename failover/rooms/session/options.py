@@ -18,7 +18,7 @@ BLOCKED_MAX_S = 30.0
 """How long the rules may block the host. A migration rarely helps, because the next host runs the same code."""
 LOOP_TIMING: dict[str, Any] = {"snapshot_entries": 300, "kept_entries": 300, "snapshot_replay_s": 0.2}
 """A loop soon logs far more than its state holds, so a returning player is better served by a snapshot."""
-_GATEWAY_OPTIONS = ("guest_bind", "guest_port")
+_GATEWAY_OPTIONS = ("guest_bind", "guest_port", "guest_url", "guest_proxy")
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -43,12 +43,13 @@ class Runtime:
         return failover.open_member(RoomMachine(schema), storage=path, **options)
 
     def new_gateway(
-        self, schema: Schema, surroundings: Surroundings, bind: str, port: int | None
+        self, schema: Schema, surroundings: Surroundings, options: Mapping[str, Any]
     ) -> GatewayServer | None:
         """Return the server for a game that has guests, or None to serve none."""
         from failover.rooms.guests import server  # noqa: PLC0415  # other games must not import HTTP code
+        from failover.rooms.guests.options import GatewayOptions  # noqa: PLC0415
 
-        return server.GatewayServer(schema, surroundings, bind, port)
+        return server.GatewayServer(schema, surroundings, GatewayOptions.parse(options), self.print_line)
 
     async def run_in_thread(self, function: Callable[[], object]) -> object:
         """See `RoomHost.run_in_thread`."""

@@ -252,9 +252,7 @@ class Session:
 def _new_gateway(options: RoomOptions) -> GatewayServer | None:
     if not has_guests(options.schema.game):
         return None
-    bind = options.network.get("guest_bind", options.network.get("bind", "::"))
-    port = options.network.get("guest_port")
-    return options.runtime.new_gateway(options.schema, options.surroundings, bind, port)
+    return options.runtime.new_gateway(options.schema, options.surroundings, options.network)
 
 
 async def _report_disk_errors(member: Member[RoomView], runtime: Runtime) -> NoReturn:

@@ -6,6 +6,7 @@ import pytest
 
 from failover.rooms import create_room
 from tests.integration.rooms.support.phones import Parlor
+from tests.support.waiting import wait_for
 from tests.system.support.ports import free_ports
 
 pytestmark = [pytest.mark.xdist_group("browser"), pytest.mark.usefixtures("rooms_folder")]
@@ -86,13 +87,51 @@ def test_a_seat_in_an_earlier_room_is_not_mistaken_for_one_in_this_room(game, br
         visit(browser, room.url, "joining")
 
 
-def test_a_phone_that_has_lost_its_token_is_offered_its_seat(game, browser):
+def lose_token_and_ask(browser, room):
+    browser.run("localStorage.clear()")
+    visit(browser, room.url, "joining")
+    assert browser.run("return room.formerNames") == []
+    error = browser.run("return room.join('Ann').catch((error) => error.message)")
+    (request,) = wait_for(lambda: (room.poll(), room.seat_requests)[1])
+    assert f"needs approval: show request {request.number}" in error
+    return request
+
+
+def test_a_phone_without_its_token_waits_for_approval_even_across_a_reload(game, browser):
     with create_room(game, name="TV", plays=False) as room:
         play(browser, room)
+        request = lose_token_and_ask(browser, room)
+        room.decline(request).result()
+        until(browser, "room.status === 'joining' && room.notice.includes('not approved')")
+        request = lose_token_and_ask(browser, room)
+        browser.reload()
+        until(browser, f"room.status === 'joining' && room.notice.includes('request {request.number}')")
+        room.approve(request).result()
+        until(browser, "room.view?.hand === 'hand of Ann' && room.notice === 'Your seat has moved to this phone.'")
+
+
+def test_a_phone_whose_seat_has_moved_can_take_it_back(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run("localStorage.clear(); window.other = connect()")
+        until(browser, "other.status === 'joining'")
+        browser.run("other.join('ann').catch(() => {})")
+        room.approve(*wait_for(lambda: (room.poll(), room.seat_requests)[1])).result()
+        until(browser, "other.view && room.status === 'joining' && room.view === null")
+        assert browser.run("return [room.formerNames, room.notice.includes('take it back')]") == [["Ann"], True]
+        assert browser.run("return room.join('Ann').then(() => room.send('say', {word: 'mine'}))") == 1
+        until(browser, "other.status === 'removed'")
+
+
+def test_a_new_seat_never_gets_a_token_from_a_link(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        lose_token_and_ask(browser, room)
+        planted = browser.run("return requests.find((each) => each.path === 'join').token")
         browser.run("localStorage.clear()")
-        visit(browser, room.url, "joining")
-        until(browser, "room.formerNames.includes('Ann')")
-        assert browser.run("return room.join('Ann').then(() => room.view.hand)") == "hand of Ann"
+        visit(browser, f"{room.url}#token={planted}", "joining")
+        browser.run("return room.join('Bob').catch(() => {})")
+        assert browser.run("return requests.find((each) => each.path === 'join').token") != planted
 
 
 def test_two_tabs_can_share_a_seat_even_at_the_rate_limit(game, browser):

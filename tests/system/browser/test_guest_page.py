@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import ExitStack
 
 import pytest
@@ -193,6 +194,72 @@ def test_a_pause_and_a_lost_connection_each_show_a_banner(phone, open_room):
     phone.browser.until_text("#banner", "Reconnecting")
     phone.browser.run("const now = performance.now.bind(performance); performance.now = () => now() + 60_000")
     phone.browser.until_text("#banner", "same Wi-Fi")
+
+
+def test_a_waiting_tap_is_shown_and_is_not_repeated(phone, open_room):
+    room = open_room(Words)
+    start(phone, room)
+    phone.until_shown("Knock")
+    phone.browser.run(
+        "const realFetch = fetch; const gate = new Promise((resolve) => (window.openGate = resolve));"
+        "window.fetch = async (url, init) => { if (url.endsWith('call')) await gate; return realFetch(url, init)};"
+        "for (const _ of [1, 2, 3]) document.querySelector('#actions > button').click()"
+    )
+    phone.browser.until_text("#actions [aria-busy]", "Knock")
+    phone.browser.until_text("#banner", "Sending")
+    phone.browser.run("openGate()")
+    phone.fill("Word", "last")
+    phone.fill("Cell", "1")
+    phone.tap("Write")
+    phone.until_shown("You wrote last.")
+    assert phone.browser.text("#log").count("Ben knocked.") == 1
+
+
+def test_a_join_that_waits_shows_why_and_the_focus_follows_it(phone, open_room):
+    room = open_room(Words)
+    phone.browser.open(room.url)
+    phone.fill("Your name", "Ben")
+    phone.browser.run(  # the responses of a member whose room is paused
+        "window.realFetch = fetch; window.fetch = async (url) => url.endsWith('ping')"
+        "? Response.json({is_paused: true, interruption: 'Paused for Cleo'}) : Response.json({}, {status: 503})"
+    )
+    phone.tap("Join")
+    phone.browser.until_text("#notice", "Paused for Cleo")
+    phone.browser.run("window.fetch = realFetch")
+    phone.until_shown("Lobby")
+    assert phone.browser.run("return [notice.textContent, document.activeElement.id]") == ["", "headline"]
+
+
+def test_the_owner_sees_and_frees_the_seat_of_a_closed_tab(phone, open_room):
+    class Hasty(Words):
+        guest_away_s = 0
+
+    room = open_room(Hasty, plays=False)
+    phone.join(room.url, "Ben")
+    phone.browser.run(
+        "const body = JSON.stringify({token: 'c'.repeat(32), name: 'Cyn', code: location.pathname.slice(1)});"
+        "return fetch('/api/join', {method: 'POST', body}).then(() => null)"
+    )
+    phone.browser.until_text("#players", "Disconnected")
+    assert "(2 of 3)" in phone.browser.text("#players").lower()
+    phone.tap("Remove Cyn")
+    phone.tap("Remove")
+    until(room, lambda: len(room.players) == 1)
+
+
+def test_a_phone_without_its_token_is_approved_on_the_librarys_page(phone, open_room):
+    room = open_room(Words)
+    start(phone, room)
+    phone.browser.run("localStorage.clear()")
+    phone.browser.reload()
+    phone.fill("Your name", "Ben")
+    phone.tap("Join")
+    phone.browser.until_text("#notice", "Ada's computer")
+    phone.browser.open(re.search(r"http://\S+", phone.browser.text("#notice"))[0])
+    phone.tap("Approve")
+    phone.until_shown("The seat has moved")
+    phone.browser.open(room.url)
+    phone.until_shown("Your move")
 
 
 def test_a_phone_pauses_a_loop_and_shows_a_failed_timer(phone, open_room):

@@ -25,6 +25,8 @@ EXAMPLES = [
     commands.AddBot("Bot"),
     commands.RemoveBot(b"bot r7"),
     commands.Ban(b"Ben"),
+    commands.AnswerClaim(b"token", True),
+    commands.Expire(b"guest r7"),
     commands.Members((commands.Presence(b"Ada", "Ada", True),)),
     commands.Enter(b"Cyn", "Cyn", True),
     commands.Absent(2),

@@ -5,14 +5,15 @@ import json
 import pytest
 
 from failover import Context, Epoch
-from failover.rooms.game import RoomRandom
+from failover.rooms.game import InvalidMove, RoomRandom
+from failover.rooms.host import claims, guests, seating
 from failover.rooms.host.draft import Draft
 from failover.rooms.host.referee import Referee
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.changes import encode_change, encode_room
 from failover.rooms.protocol.commands import encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
-from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.state import Guest, RoomState
 from failover.rooms.rules.schema import schema_of
 from tests.support.paths import RELEASED_DATA
 from tests.tools.room_transcripts import games
@@ -41,6 +42,30 @@ def ignore_bug(name, error):
     pass
 
 
+def join_as_released(draft, command, join=guests.join):
+    """Apply the release's rule for a taken name, so that the steps after such a join remain comparable."""
+    room = draft.room
+    caller = command.caller
+    namesake = guests.find_namesake(room, command.name)
+    if namesake is None or room.find_guest(caller.token_hash) or command.guest_code != room.guest_code:
+        return join(draft, command)
+    guest = room.guests[namesake.id]
+    is_same_address = caller.address == guest.address
+    if namesake.is_connected and is_same_address:
+        raise InvalidMove("That player is still connected. If it is you, wait a few seconds and try again.")
+    if namesake.is_connected:
+        raise InvalidMove("Another player has that name.")
+    wait_s = guest.called_at + 600 - caller.unix_time
+    if not is_same_address and wait_s > 0:
+        raise InvalidMove(
+            "That name belongs to a player on another phone. Use that phone, choose another name, or try "
+            f"again in {wait_s // 60 + 1:.0f} min."
+        )
+    claims.bind(draft, namesake.id, Guest(*caller, room.event_count))
+    seating.reconnect(draft, namesake)
+    return None
+
+
 @pytest.mark.parametrize("transcript", transcripts(1, "b3402e4a", "454c94c2"))
 def test_protocol_1_gives_the_released_replies_and_snapshots(transcript):
     machine = RoomMachine(schema_of(getattr(games, transcript["game"])), ignore_bug)
@@ -54,6 +79,9 @@ def test_protocol_1_gives_the_released_replies_and_snapshots(transcript):
 def test_protocol_3_gives_the_released_commands_replies_and_log_entries(transcript, monkeypatch):
     # A failed timer now adds an event, which the release skips. A test with its real processes covers that.
     monkeypatch.setattr(Draft, "announce_failure", lambda draft, name: None)
+    # The release has no guests who are away, and gives a namesake the seat without approval.
+    monkeypatch.setattr(games.Logbook, "guest_away_s", 0)
+    monkeypatch.setattr(guests, "join", join_as_released)
     referee = Referee(schema_of(getattr(games, transcript["game"])), ignore_bug)
     room = RoomState(version=1)
     for step, data, context in steps_of(transcript):

@@ -11,7 +11,8 @@ export function actionList(parent, send) {
 }
 
 function createButton(action, send) {
-  const node = element("button", { className: "move", dir: "auto", onclick: () => send(action, {}) });
+  const node = element("button", { className: "move", dir: "auto" });
+  node.onclick = whileBusy(node, () => send(action, {}));
   const update = (latest) => {
     action = latest;
     setText(node, action.label);
@@ -39,13 +40,13 @@ function createForm(action, send) {
   return { node, update, keep: () => typed.some((box) => box.value) };
 }
 
-/** Return an event handler that marks `form` as busy until `submit` has finished, and ignores repeats meanwhile. */
-export function whileBusy(form, submit) {
+/** Return an event handler that marks a form or a button as busy until `submit` has finished, and ignores repeats. */
+export function whileBusy(control, submit) {
   return async (event) => {
     event.preventDefault();
-    if (form.hasAttribute("aria-busy")) return;
-    form.setAttribute("aria-busy", "true");
-    await submit(event).finally(() => form.removeAttribute("aria-busy"));
+    if (control.hasAttribute("aria-busy")) return;
+    control.setAttribute("aria-busy", "true");
+    await submit(event).finally(() => control.removeAttribute("aria-busy"));
   };
 }
 
@@ -77,6 +78,7 @@ function createSelect(input) {
 function createTextBox(input) {
   const isText = input.kind === "text";
   const box = element("input", { type: isText ? "text" : "number", autocomplete: "off", dir: "auto" });
+  box.spellcheck = false; // or iOS types curly quotes, and an exact answer fails
   if (input.kind === "number") box.step = "any";
   const caption = element("span");
   const update = (latest) => {

@@ -9,7 +9,8 @@ export function connect<View = any, Lobby = any>(options?: { replay?: boolean })
 
 /**
  * - "connecting": the page has just loaded.
- * - "joining": this phone has no seat. Ask for a name, and call `join`.
+ * - "joining": this phone has no seat. Ask for a name, and call `join`. A phone also returns to this status, and
+ *   to the phase "connecting", if an owner gives its seat to another phone.
  * - "connected": the properties are current.
  * - "reconnecting": no computer has responded for a second. Calls wait.
  * - "paused": the room is waiting for the computers in `missing`. Calls wait.
@@ -24,6 +25,8 @@ export interface Player {
   /** -1 for a spectator. */
   readonly seat: number;
   readonly is_connected: boolean;
+  /** Whether this is a disconnected guest whose phone is probably just locked. An older library omits it. */
+  readonly is_away?: boolean;
   readonly is_ready: boolean;
   readonly is_owner: boolean;
   readonly is_bot: boolean;
@@ -67,6 +70,8 @@ export interface Events {
   missed: undefined;
   /** A tick or a timer of the rules has failed. The value is a sentence for the player. */
   failure: string;
+  /** A sentence for everyone, such as that a seat has moved to another phone. `notice` also shows it briefly. */
+  announcement: string;
   /** A call was rejected. `reason` is a sentence for the player. */
   rejected: { readonly name: string; readonly reason: string };
 }
@@ -81,9 +86,9 @@ export interface Room<View = any, Lobby = any> {
   readonly title: string;
   /** While "joining": whether the address has no valid code, so that `join` needs one. */
   readonly needsCode: boolean;
-  /** While "joining": the names of disconnected guests who played from this phone. Offer them to `join`. */
+  /** While "joining": the name whose seat has moved from this phone to another. `join` takes it back. */
   readonly formerNames: readonly string[];
-  /** A sentence to show to the player, such as why the match cannot start or why the code failed, or "". */
+  /** A sentence to show at all times, such as why the match cannot start or what `join` is waiting for, or "". */
   readonly notice: string;
   /** While "paused": the names of the computers for which the room is waiting. */
   readonly missing: readonly string[];
@@ -101,8 +106,10 @@ export interface Room<View = any, Lobby = any> {
   readonly result: any;
   /** The players of the current or latest match, by seat. */
   readonly players: readonly Player[];
-  /** Who would play if a match started now. Show this between matches. */
+  /** Who would play if a match started now, including guests who are away. Show this between matches. */
   readonly lineup: readonly Player[];
+  /** Between matches: the disconnected people who hold a seat but are not in `lineup`. Show them too. */
+  readonly absent: readonly Player[];
   /** The connected people who are not in `players`. Shared screens are not included. */
   readonly spectators: readonly Player[];
   /** This guest, as in `players` during a match and in `lineup` at other times, or else as a spectator. */
@@ -134,7 +141,10 @@ export interface Room<View = any, Lobby = any> {
   /** Call `listener` for each event of this type. Returns a function that stops the calls. */
   on<Type extends keyof Events>(type: Type, listener: (value: Events[Type]) => void): () => void;
 
-  /** Take a seat, or return to the seat of a disconnected guest with this name. */
+  /**
+   * Take a seat. The name of another guest asks for that seat instead: the promise rejects at once, `notice` shows
+   * the request's number, and the status becomes "connected" if an owner at a computer approves.
+   */
   join(name: string, code?: string): Promise<void>;
   /** Send a move or a lobby move: `room.send("play", { card })`. Resolves to its return value. */
   send(move: string, args?: Record<string, unknown>): Promise<any>;

@@ -3,6 +3,8 @@
 // The page talks to one member at a time, and switches when that one fails. Calls are numbered, so a retry through
 // another member is safe. A reload asks the page's own origin for the page, and storage belongs to that origin too.
 // After a switch, the page therefore moves to the new member's origin at a quiet moment, and takes its token along.
+//
+// This file avoids `??=` on private fields, which some releases of iOS 15 get wrong.
 
 const POLL_TIMEOUT_MS = 1700; // a member answers a poll after one second at the latest
 const REQUEST_TIMEOUT_MS = 4000;
@@ -10,7 +12,9 @@ const BODY_TIMEOUT_MS = 8000;
 const PROBE_TIMEOUT_MS = 700;
 const RETRY_MS = 200;
 const NOTICE_AFTER_MS = 1000;
-const HELLO_MS = 2000;
+const APPROVAL_POLL_MS = 1000;
+const ANNOUNCEMENT_MS = 10000;
+const HOME_GRACE_MS = 30000;
 const QUIET_MS = 1000;
 const BODY_SIZE_MAX = 65536;
 const KEEPALIVE_MAX = 4096;
@@ -20,7 +24,11 @@ const SEATS_KEPT = 8;
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const hex = (byte) => byte.toString(16).padStart(2, "0");
 const randomHex = (size) => Array.from(crypto.getRandomValues(new Uint8Array(size)), hex).join("");
-const originOf = (address) => `http://${address}`;
+
+// A page keeps its scheme, so a token that is protected by HTTPS is never sent without it.
+const isSecure = location.origin.startsWith("https:");
+const originOf = (address) => `${isSecure ? "https" : "http"}://${address.replace(isSecure ? /:443$/ : /:80$/, "")}`;
+const membersIn = (response) => (isSecure ? response.secure_members : response.members) ?? [];
 
 // Storage throws if the user has blocked it. The page then works until it is reloaded.
 function load(storage, key, fallback) {
@@ -73,6 +81,7 @@ class Room {
   result = null;
   players = [];
   lineup = [];
+  absent = [];
   spectators = [];
   player = null;
   seat = null;
@@ -85,7 +94,10 @@ class Room {
   #room = undefined;
   #token = null;
   #newToken = null;
+  #formerToken = null;
+  #claimToken = null;
   #members = [];
+  #connectedMembers = [];
   #revision = null;
   #basis = null;
   #event = null;
@@ -101,11 +113,19 @@ class Room {
   #usedAt = -Infinity;
   #typedIn = new Set();
   #isMoving = false;
+  #leftHomeAt = -Infinity;
+  #navigatedAt = -Infinity;
+  #isReplaying = false;
+  #roomNotice = "";
+  #announcement = null;
+  #wakeLock = null;
 
   constructor({ replay = false } = {}) {
     this.#event = replay ? 0 : null;
+    this.#isReplaying = replay;
     for (const type of ["pointerdown", "keydown", "input"]) addEventListener(type, () => this.#onUse(), true);
     addEventListener("beforeinput", (event) => this.#typedIn.add(event.target), true);
+    addEventListener("pagehide", () => this.#flushCalls());
     document.addEventListener("visibilitychange", () => this.#wake());
     queueMicrotask(() => this.#run());
   }
@@ -148,6 +168,7 @@ class Room {
   leave = () => this.#call("leave", { type: "leave" });
 
   join(name, code = this.#code) {
+    this.#keepScreenAwake();
     const joined = this.#join(name, code);
     joined.catch((error) => this.#emit("rejected", { name: "join", reason: error.message }));
     return joined;
@@ -162,18 +183,34 @@ class Room {
     this.#sendCalls();
     // Anyone can make a link with a token in it, so that one is stored only if it works or if there is no other.
     if (fragment.has("token") && !stored) this.#saveSeat(fragment.get("token"));
+    let refusal = {};
     for (const token of new Set([stored, fragment.get("token")])) {
       if (!token || this.phase !== "connecting") continue;
       this.#resume(token, fragment);
-      await this.#follow();
+      const latest = await this.#follow();
+      if (latest.former_name || latest.seat_request) refusal = { ...latest, token };
     }
-    if (this.phase === "connecting") {
-      [this.#token, this.#revision, this.#calls] = [null, null, []];
-      await this.#askForName(fragment.get("route"));
+    while (this.phase === "connecting" || refusal.former_name) {
+      await this.#forgetSeat();
+      await this.#askForName(refusal.token ? "" : fragment.get("route"), refusal);
       await this.#until(() => this.#token);
-      await this.#follow();
+      refusal = { ...(await this.#follow()), token: this.#token };
+      if (!refusal.former_name) break;
     }
     this.#change({ status: this.#calls[0]?.body.type === "leave" || this.status === "left" ? "left" : "removed" });
+    this.#wakeLock?.then((lock) => lock?.release());
+  }
+
+  /** Return to the state before joining. */
+  async #forgetSeat() {
+    if (this.player) await this.#until(() => !this.#calls.length); // the room rejects each of them
+    this.#token = null;
+    this.#newToken = null;
+    this.#revision = null;
+    this.#calls = [];
+    this.#announcement = null;
+    const seat = { player: null, seat: null, view: null, actions: [] };
+    Object.assign(this, { ...seat, status: "connecting", phase: "connecting" });
   }
 
   /** Find out which room this is, and return the token that this browser has stored for it, if any. */
@@ -201,53 +238,87 @@ class Room {
     const own = tab.token === token ? tab : { calls: [] };
     this.#token = token;
     this.#revision = count("revision") ?? own.revision ?? null;
-    this.#event ??= count("event") ?? own.event ?? null;
+    if (this.#event === null) this.#event = count("event") ?? own.event ?? null;
     this.#calls = own.calls.map((call) => ({ ...call, isUncertain: "number" in call.body }));
   }
 
-  async #askForName(route) {
-    const hello = this.#code ? await this.#ask("hello", { code: this.#code }) : { status: 403 };
+  /** Show the join form. `refusal` is the room's response to this phone's earlier token, if that is of any use. */
+  async #askForName(route, refusal) {
+    const hello = this.#code ? await this.#askExplained("hello", { code: this.#code }) : { status: 403 };
     if (hello.status === 200) {
-      this.#members = hello.members;
-      // The token may be in another member's storage. Visit each of them, and end at this one again.
-      const others = hello.members.filter((each) => !hello.own_addresses.includes(each));
-      const stops = route === null ? [...others, location.host] : route.split(",");
-      const known = stops.filter((each) => hello.members.includes(each));
-      const replies = await Promise.all(known.map((each) => this.#ping(originOf(each), PROBE_TIMEOUT_MS)));
-      const [next, ...rest] = known.filter((_, index) => replies[index].status === 200);
-      if (next && next !== location.host) {
-        location.replace(`${originOf(next)}/${this.#code}#route=${rest.join(",")}`);
-        await sleep(REQUEST_TIMEOUT_MS);
-        window.stop();
-      }
+      this.#members = membersIn(hello);
+      await this.#visitOtherMembers(route, hello.own_addresses);
     }
-    const { title = "", former_names: formerNames = [], error: notice = "" } = hello;
-    this.#change({ status: "joining", needsCode: hello.status !== 200, title, formerNames, notice });
-    if (hello.status === 200) this.#refreshFormerNames();
+    this.#formerToken = refusal.former_name ? refusal.token : null;
+    this.#change({
+      status: "joining",
+      needsCode: hello.status !== 200,
+      title: hello.title ?? this.title,
+      formerNames: refusal.former_name ? [refusal.former_name] : [],
+      notice: refusal.error ?? hello.error ?? "",
+    });
+    if (refusal.seat_request) this.#awaitApproval(refusal.token);
   }
 
-  /** A phone's earlier seat counts as connected for a few more seconds. */
-  async #refreshFormerNames() {
-    for (await sleep(HELLO_MS); this.status === "joining"; await sleep(HELLO_MS)) {
-      if (document.hidden) continue;
-      const { status, former_names: formerNames } = await this.#ask("hello", { code: this.#code });
-      if (status !== 200) return;
-      if (JSON.stringify(formerNames) !== JSON.stringify(this.formerNames)) this.#change({ formerNames });
+  /** The token may be in another member's storage. Visit each of them, and end at this one again. */
+  async #visitOtherMembers(route, ownAddresses) {
+    const others = this.#members.filter((each) => !ownAddresses.includes(each));
+    const home = this.#members.find((each) => originOf(each) === location.origin);
+    const stops = route === null ? [...others, home] : route.split(",");
+    const known = stops.filter((each) => this.#members.includes(each));
+    const replies = await Promise.all(known.map((each) => this.#ping(originOf(each), PROBE_TIMEOUT_MS)));
+    const [next, ...rest] = known.filter((_, index) => replies[index].status === 200);
+    if (next && next !== home) {
+      location.replace(`${originOf(next)}/${this.#code}#route=${rest.join(",")}`);
+      await sleep(REQUEST_TIMEOUT_MS);
+      window.stop();
     }
   }
 
   async #join(name, code) {
     if (this.status !== "joining" || this.#token) throw new Error("You have already joined.");
-    // Store the token first, so that a reload finds the seat even if the response never arrives.
-    const token = (this.#newToken ??= randomHex(16));
-    this.#saveSeat(token);
-    const response = await this.#ask("join", { token, code, name });
+    // An earlier token may have come from a link, so any other seat gets one that only this page knows.
+    if (!this.#newToken) this.#newToken = randomHex(16);
+    const isTakingBack = this.formerNames.some((each) => each.toLowerCase() === String(name).trim().toLowerCase());
+    const token = isTakingBack ? this.#formerToken : this.#newToken;
+    this.#saveSeat(token); // first, so that a reload finds the seat even if the response never arrives
+    const response = await this.#askExplained("join", { token, code, name });
+    if (response.status === 200) this.#enter(token);
+    if (this.#token) return this.#until(() => this.status !== "joining");
     if (response.status === 403) this.#change({ needsCode: true });
-    if (response.status !== 200) throw new Error(response.error);
+    if (response.seat_request) {
+      this.#change({ notice: response.error });
+      this.#awaitApproval(token);
+    } else {
+      this.#saveSeat(this.#claimToken ?? this.#formerToken ?? token);
+    }
+    throw new Error(response.error);
+  }
+
+  /** Poll until an owner has answered this phone's request for a seat, or it has joined in another way. */
+  async #awaitApproval(token) {
+    if (this.#claimToken === token) return;
+    this.#claimToken = token;
+    for (await sleep(APPROVAL_POLL_MS); this.#claimToken === token; await sleep(APPROVAL_POLL_MS)) {
+      await this.#until(() => !document.hidden);
+      const response = await this.#askExplained("poll", { token, wait: false });
+      if (this.#claimToken !== token) return;
+      if (response.status === 200) return this.#enter(token);
+      if (response.status !== 410) continue;
+      if (!response.seat_request) this.#claimToken = null;
+      const notice = response.seat_request ? response.error : "Your request for that seat was not approved.";
+      if (notice !== this.notice) this.#change({ notice });
+    }
+  }
+
+  #enter(token) {
+    if (this.#token) return;
     this.#token = token;
+    this.#claimToken = null;
+    this.#saveSeat(token);
     this.#event = 0;
+    this.#isReplaying = false;
     this.#wake();
-    await this.#until(() => this.status !== "joining");
   }
 
   #saveSeat(token) {
@@ -277,6 +348,26 @@ class Room {
     }
   }
 
+  /** Like `#ask`, for a phone that is not in the room yet. If the request takes long, `notice` shows why. */
+  async #askExplained(path, body) {
+    let isOver = false;
+    let reason = null;
+    const before = this.notice;
+    const explain = async () => {
+      for (await sleep(NOTICE_AFTER_MS); !isOver; await sleep(NOTICE_AFTER_MS)) {
+        const reply = await this.#ping(this.#origin, PROBE_TIMEOUT_MS);
+        if (isOver) return;
+        reason = reply.is_paused ? reply.interruption || "The game is paused." : "Reconnecting…";
+        if (reason !== this.notice) this.#change({ notice: reason });
+      }
+    };
+    explain();
+    const response = await this.#ask(path, body);
+    isOver = true;
+    if (reason === this.notice) this.#change({ notice: before });
+    return response;
+  }
+
   /** Send a request to the current member. If that fails, switch to another member before returning. */
   async #attempt(path, body, timeoutMs) {
     await this.#search;
@@ -284,12 +375,19 @@ class Room {
     this.#inFlight.add(aborter);
     const response = await post(this.#origin, path, { room: this.#room, ...body }, timeoutMs, aborter);
     const wasCurrent = this.#inFlight.delete(aborter);
-    if (response.status === 429) await sleep(RETRY_MS);
-    else if (!isFinal(response) && wasCurrent) await (this.#search ??= this.#findMember());
+    const hasFailed = !isFinal(response) && wasCurrent;
+    // WebKit aborts a page's requests when a navigation begins. That is no failure of the member.
+    if (response.status === 429 || (hasFailed && this.#isMoving === "navigating")) {
+      await sleep(RETRY_MS);
+    } else if (hasFailed) {
+      if (!this.#search) this.#search = this.#findMember();
+      await this.#search;
+    }
     return response;
   }
 
   #use(origin) {
+    if (this.#origin === location.origin) this.#leftHomeAt = performance.now();
     this.#origin = origin;
     for (const aborter of this.#inFlight) aborter.abort();
     this.#inFlight.clear();
@@ -331,7 +429,7 @@ class Room {
 
   // --- the state ---
 
-  /** Poll until the guest is no longer in the room. */
+  /** Poll until the guest is no longer in the room, and return the response that shows that. */
   async #follow() {
     let polled = null;
     for (;;) {
@@ -342,10 +440,12 @@ class Room {
       await this.#search;
       const origin = this.#origin;
       const body = { token: this.#token, revision: this.#revision, event: this.#event, wait: origin === polled };
-      const response = await this.#attempt("poll", body, body.wait ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS);
-      if (response.status === 410 || response.status === 400) return;
+      const timeoutMs = body.wait ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
+      const response = await (this.player ? this.#attempt("poll", body, timeoutMs) : this.#askExplained("poll", body));
+      if (response.status === 410 || response.status === 400) return response;
       polled = response.status === 200 ? origin : null;
       if (!polled) continue;
+      if (!body.wait) this.#keepScreenAwake(); // a hidden page loses its lock
       this.#update(response);
       if (response.is_paused) {
         const running = await this.#firstToAnswer(false);
@@ -355,27 +455,58 @@ class Room {
   }
 
   #update({ revision, timers, is_paused: isPaused, missing, interruption = "", state, basis, ...news }) {
-    const { event, events = [], failures = [], has_missed_events } = news;
+    const { event, events = [], failures = [], announcements = [], has_missed_events } = news;
     [this.#revision, this.#timers, this.#timersAt] = [revision, timers, performance.now()];
     const status = this.status === "left" ? "left" : isPaused ? "paused" : "connected";
     if (state) {
-      const { members, number, ...properties } = state;
+      const { members, secure_members, connected_members = [], number, notice, ...properties } = state;
       this.#number = Math.max(this.#number, number);
-      if (String(members) !== String(this.#members)) {
-        this.#members = members;
+      this.#connectedMembers = connected_members;
+      if (String(membersIn(state)) !== String(this.#members)) {
+        this.#members = membersIn(state);
         this.#saveSeat(this.#token);
       }
       const hasMissed = has_missed_events && this.#event !== 0;
       this.#event = event;
       this.#basis = basis;
       this.#saveTab();
-      this.#change({ ...properties, status, missing, interruption });
+      this.#roomNotice = notice;
+      if (announcements.length && !this.#isReplaying) this.#announce(announcements.slice(-3).join(" "));
+      this.#isReplaying = false;
+      const own = { notice: this.#fullNotice, formerNames: [], status, missing, interruption };
+      this.#change({ absent: [], ...properties, ...own }); // an older gateway sends no `absent`
       if (hasMissed) this.#emit("missed");
       for (const value of events) this.#emit("event", value);
       for (const message of failures) this.#emit("failure", message);
+      for (const message of announcements) this.#emit("announcement", message);
     } else if (status !== this.status || String(missing) !== String(this.missing) || interruption !== this.interruption) {
       this.#change({ status, missing, interruption });
     }
+  }
+
+  /** Add a sentence to `notice` for a while, which is where every page shows it. */
+  async #announce(text) {
+    const announcement = { text };
+    this.#announcement = announcement;
+    await sleep(ANNOUNCEMENT_MS);
+    if (this.#announcement !== announcement) return;
+    this.#announcement = null;
+    this.#change({ notice: this.#fullNotice });
+  }
+
+  get #fullNotice() {
+    return [this.#announcement?.text, this.#roomNotice].filter(Boolean).join(" ");
+  }
+
+  /** Only a secure page has this API. Safari may refuse until the player taps, so each call tries again. */
+  #keepScreenAwake() {
+    const api = globalThis.navigator?.wakeLock;
+    if (!api || this.#wakeLock || this.#isOut) return;
+    const forget = () => void (this.#wakeLock = null);
+    this.#wakeLock = api.request("screen").then((lock) => {
+      lock.addEventListener("release", forget);
+      return lock;
+    }, forget);
   }
 
   #change(properties) {
@@ -410,6 +541,12 @@ class Room {
     return this.mayReload && !this.#calls.length && !hasDraft && performance.now() - this.#usedAt > QUIET_MS;
   }
 
+  /** Whether the page's own member may only seem to have failed, because downloads are holding up the requests. */
+  #isHomeBusy() {
+    const isConnected = this.#connectedMembers.some((each) => originOf(each) === location.origin);
+    return isConnected && performance.now() - this.#leftHomeAt < HOME_GRACE_MS;
+  }
+
   async #move() {
     if (this.#isMoving || !this.#isQuiet()) return;
     const attempt = (this.#isMoving = {});
@@ -419,17 +556,36 @@ class Room {
     if (this.#isMoving !== attempt) return;
     this.#isMoving = false;
     if (isHomeBack) this.#use(location.origin);
-    else if (target.status === 200 && this.#isQuiet() && this.#origin !== location.origin) {
-      this.#isMoving = "navigating";
-      this.#saveTab();
-      const seat = new URLSearchParams({ token: this.#token, revision: this.#revision, event: this.#event });
-      location.replace(`${this.#origin}${location.pathname}#${seat}`);
-    }
+    else if (target.status === 200 && this.#isQuiet() && !this.#isHomeBusy()) this.#navigate();
+  }
+
+  async #navigate() {
+    if (this.#origin === location.origin) return;
+    const began = performance.now();
+    this.#navigatedAt = began;
+    this.#isMoving = "navigating";
+    this.#saveTab();
+    const seat = new URLSearchParams({ token: this.#token, revision: this.#revision, event: this.#event });
+    location.replace(`${this.#origin}${location.pathname}#${seat}`);
+    await sleep(REQUEST_TIMEOUT_MS);
+    if (this.#navigatedAt === began) this.#stopMoving();
   }
 
   #stopMoving() {
     if (this.#isMoving === "navigating") window.stop();
     this.#isMoving = false;
+  }
+
+  /** A tap can come too late to stop the navigation, and the next page cannot read this origin's storage. */
+  #flushCalls() {
+    if (!this.#calls.length || performance.now() - this.#navigatedAt > 2 * REQUEST_TIMEOUT_MS) return;
+    let after = null;
+    for (const { body } of this.#calls) {
+      body.number ??= ++this.#number;
+      post(this.#origin, "call", { ...body, room: this.#room, token: this.#token, after });
+      after = body.number;
+    }
+    this.#saveTab();
   }
 
   #onUse() {
@@ -449,6 +605,7 @@ class Room {
       else if (this.#calls.length >= PENDING_MAX) this.#reject(call, "Too many moves are still pending.");
       else {
         this.#onUse();
+        this.#keepScreenAwake();
         this.#calls.push(call);
         this.#saveTab();
         this.#change({});

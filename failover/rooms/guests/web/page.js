@@ -7,6 +7,7 @@ import { describe, humanize, names, render } from "./values.js";
 
 const HINT_AFTER_MS = 8000;
 const HINT = "Check that this phone is on the same Wi-Fi as the game, or scan the QR code again.";
+const SENDING_AFTER_MS = 500;
 const REPLY_FLOATS_MS = 3000;
 const LOG_LENGTH = 8;
 const URGENT_SECONDS = 5;
@@ -25,18 +26,24 @@ let shownStage = "";
 let joinError = "";
 let offlineSince = null;
 let repliedAt = 0;
+let pendingSince = null;
+let shownNotice = "";
 
+const isolated = (name) => `\u2068${name}\u2069`; // like <bdi>, for plain text
 const isSeated = () => room.player !== null && room.player.seat >= 0;
-const roster = () => (room.phase === "playing" ? room.players : room.lineup);
+const roster = () => (room.phase === "playing" ? room.players : [...room.lineup, ...room.absent]);
 const isInRoom = () => room.phase !== "connecting" && ["connected", "reconnecting", "paused"].includes(room.status);
 
 function update() {
   const isJoining = room.status === "joining";
+  const focused = document.activeElement;
+  if (room.notice !== shownNotice || !isJoining) joinError = "";
+  shownNotice = room.notice;
   document.title = room.title || "Join the game";
   document.body.dataset.screen = isInRoom() ? "room" : room.status;
   setText(ui.title, room.title);
   setText(ui.me, isInRoom() && room.player ? room.player.name : "");
-  setText(ui.notice, (isJoining && joinError) || room.notice);
+  setText(ui.notice, joinError || room.notice);
   ui.join.hidden = !isJoining;
   ui.again.hidden = room.status !== "removed" && room.status !== "left";
   ui.room.hidden = !isInRoom();
@@ -46,6 +53,9 @@ function update() {
   if (isJoining) updateJoinForm();
   if (isInRoom()) updateRoom();
   else closeDialog();
+  if (isInRoom()) ui.join.reset();
+  // If the focused control has disappeared, a screen reader would start again at the top of the page.
+  if (focused !== document.body && !focused.getClientRects().length) ui.headline.focus({ preventScroll: true });
   tick();
 }
 
@@ -64,7 +74,8 @@ function statusText() {
   const needed = room.rules.min_players - room.lineup.length;
   if (!isSeated()) return [headline, "You are watching."];
   if (needed > 0) return [headline, `Waiting for ${needed} more ${needed === 1 ? "player" : "players"}.`];
-  if (room.player.is_ready) return [headline, "Waiting for the others to get ready."];
+  const unready = room.lineup.filter((each) => !each.is_ready && !each.is_bot).map((each) => isolated(each.name));
+  if (room.player.is_ready && unready.length) return [headline, `Waiting for ${unready.join(", ")} to get ready.`];
   return [headline, `The ${room.phase === "over" ? "next " : ""}match starts when everyone is ready.`];
 }
 
@@ -85,6 +96,10 @@ function tick() {
   if (room.interruption && ["connected", "paused"].includes(room.status)) parts.push(room.interruption);
   else if (room.status === "paused") parts.push(`Paused. Waiting for ${room.missing.join(", ") || "another computer"}.`);
   if (room.status === "connected" && room.is_clock_stopped) parts.push("The game is paused.");
+  pendingSince = room.pending ? (pendingSince ?? performance.now()) : null;
+  if (room.pending && performance.now() - pendingSince > SENDING_AFTER_MS) {
+    parts.push(parts.length ? "Your tap will count." : "Sending…");
+  }
   setText(ui.banner, parts.join(" "));
 }
 
@@ -102,10 +117,9 @@ function updateJoinForm() {
 }
 
 async function join(name) {
+  joinError = "";
   try {
     await room.join(name, room.needsCode ? ui.code.value.trim() : undefined);
-    joinError = "";
-    ui.join.reset();
   } catch (error) {
     joinError = error.message;
   }
@@ -121,7 +135,7 @@ function updateRoom() {
   const { phase, rules, player } = room;
   const isPlaying = phase === "playing";
   const hasFreeSeat = roster().length < rules.max_players;
-  for (const each of [...room.players, ...room.lineup, ...room.spectators]) names.set(each.id, each.name);
+  for (const each of [...room.players, ...roster(), ...room.spectators]) names.set(each.id, each.name);
   if (shownStage !== `${phase} ${room.match}`) {
     shownStage = `${phase} ${room.match}`;
     ui.reply.replaceChildren();
@@ -144,7 +158,8 @@ function updateRoom() {
   ui.ready.classList.toggle("primary", !player?.is_ready);
   ui.ready.hidden = isPlaying || !isSeated();
   ui.start.hidden = isPlaying || !room.isOwner || room.lineup.length < rules.min_players;
-  ui["take-seat"].hidden = isSeated() || !hasFreeSeat || (isPlaying && !rules.join_in_progress);
+  const canTakeSeat = isPlaying ? hasFreeSeat : room.lineup.length < rules.max_players;
+  ui["take-seat"].hidden = isSeated() || !canTakeSeat || (isPlaying && !rules.join_in_progress);
   ui.controls.hidden = [...ui.controls.children].every((button) => button.hidden);
   ui["add-bot"].hidden = isPlaying || !room.isOwner || !rules.has_bots || !hasFreeSeat;
   ui.watch.hidden = isPlaying || !isSeated() || watching.length >= rules.max_spectators;
@@ -177,7 +192,9 @@ function createPlayerRow(player) {
     setText(name, player.name);
     setText(roles, Object.keys(marks).filter((mark) => marks[mark]).join(" · "));
     setText(badge, state);
-    badge.className = state === "Ready" ? "badge ready" : "badge";
+    badge.className = "badge";
+    badge.classList.toggle("ready", state.startsWith("Ready"));
+    badge.classList.toggle("away", state === "Away");
     remove.hidden = !room.isOwner || isMe || player.has_left || !(player.is_guest || player.is_bot);
     remove.setAttribute("aria-label", `Remove ${player.name}`);
   };
@@ -186,8 +203,10 @@ function createPlayerRow(player) {
 
 function stateOf(player) {
   if (player.has_left) return "Left";
+  const isReady = player.is_ready && room.phase !== "playing";
+  if (player.is_away) return isReady ? "Ready, away" : "Away";
   if (!player.is_connected && !player.is_bot) return "Disconnected";
-  return player.is_ready && room.phase !== "playing" ? "Ready" : "";
+  return isReady ? "Ready" : "";
 }
 
 function unusedBotName() {
@@ -205,6 +224,10 @@ async function report(call) {
     showReply(error.message, "rejected");
     return false;
   }
+}
+
+function callOnTap(button, call) {
+  button.onclick = whileBusy(button, () => report(call()));
 }
 
 function showReply(value, className) {
@@ -254,20 +277,22 @@ ui.dialog.onkeydown = (event) => {
 ui.cancel.onclick = closeDialog;
 ui.join.onsubmit = whileBusy(ui.join, () => join(ui.name.value.trim()));
 ui.again.onclick = () => location.reload();
-ui.ready.onclick = () => report(room.ready(!room.player.is_ready));
-ui.start.onclick = () => report(room.start());
-ui.watch.onclick = () => report(room.watch());
-ui["take-seat"].onclick = () => report(room.takeSeat());
-ui["add-bot"].onclick = () => report(room.addBot(unusedBotName()));
+callOnTap(ui.ready, () => room.ready(!room.player.is_ready));
+callOnTap(ui.start, room.start);
+callOnTap(ui.watch, room.watch);
+callOnTap(ui["take-seat"], room.takeSeat);
+callOnTap(ui["add-bot"], () => room.addBot(unusedBotName()));
 ui.leave.onclick = () => askFirst("Leave the game? You will lose your place.", "Leave game", () => room.leave());
 
 room.on("change", update);
 room.on("event", log);
+room.on("announcement", log);
 room.on("missed", () => log("Some events were missed."));
 room.on("failure", (message) => {
   showReply(message, "rejected");
   log(message); // the next tap replaces the reply
 });
 room.on("rejected", ({ reason }) => showReply(reason, "rejected"));
+ui.unsupported.remove();
 setInterval(tick, 250);
 update();

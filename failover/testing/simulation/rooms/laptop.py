@@ -6,7 +6,7 @@ Each laptop has a real folder of saved rooms. Its storage files are empty placeh
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
@@ -238,7 +238,7 @@ class RoomProcess(MemberProcess, Runtime):
                 self.member = None
 
     def new_gateway(
-        self, schema: Schema, surroundings: Surroundings, bind: str, port: int | None
+        self, schema: Schema, surroundings: Surroundings, options: Mapping[str, Any]
     ) -> GatewayServer | None:
         """Return a gateway if the run has phones."""
         if not self._party.scenario.guests:

@@ -16,6 +16,7 @@ from failover.member import Member
 from failover.net.addresses import Address
 from failover.node.runtime.surroundings import Surroundings
 from failover.rooms.guests.gateway import Gateway
+from failover.rooms.guests.options import GatewayOptions
 from failover.rooms.guests.server import PORTS, GatewayServer
 from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.link import Link
@@ -82,7 +83,8 @@ class SimulatedGatewayServer(GatewayServer):
     def __init__(
         self, schema: Schema, surroundings: Surroundings, ports: Ports, process: Process, on_bug: OnBug
     ) -> None:
-        super().__init__(schema, surroundings, _gateway_ip(process.socket.computer), None)
+        options = GatewayOptions(_gateway_ip(process.socket.computer))
+        super().__init__(schema, surroundings, options, print_line=lambda text: None)
         self._gateways = ports.gateways
         self._process = process
         self._fail_run = on_bug
@@ -110,12 +112,12 @@ class SimulatedGatewayServer(GatewayServer):
                 del self._gateways[address]
 
     async def _respond(self, gateway: Gateway, sent: ApiRequest) -> None:
-        headers = {b"host": self._bind.encode()}
+        headers = {b"host": self._options.bind.encode()}
         request = Request("POST", f"/api/{sent.path}".encode(), headers, json.dumps(sent.body).encode())
         request.client = cast(ClientStream, SimpleNamespace(address=sent.ip))
         response = await gateway.respond(request)
         if self._process.is_alive:
-            sent.respond(json.loads(response.body) | {"status": response.status})
+            sent.respond(json.loads(bytes(response.body)) | {"status": response.status})
 
     async def _print_url(self, url: GuestUrl) -> None:
         """Print nothing, because a simulated address is of no use to the author."""

@@ -10,7 +10,7 @@ import trio
 import trio.testing
 
 from failover.http.messages import Response
-from failover.rooms.guests.gateway import LIMITS
+from failover.rooms.guests.limits import LIMITS
 from failover.rooms.guests.pages import Pages
 from failover.rooms.guests.server import ADDRESS_CONNECTIONS_MAX, TIMEOUT_S
 from failover.rooms.values.conversion import encode
@@ -82,7 +82,7 @@ async def test_a_code_and_a_name_work_as_people_type_them(wifi):
     screen = await wifi.screen("TV")
     code, phone = screen.url.rpartition("/")[2], wifi.phone(screen)
     await phone.join("  Zoe\u0308 \t\u202eB ", f" {code[:3].upper()}-{code[3:]}\n")
-    assert (await phone.look())["player"]["name"] == "Zoë ?B"
+    assert (await phone.look())["player"]["name"] == "Zoë B"
 
 
 async def test_a_host_name_that_a_website_could_control_is_refused(ann):

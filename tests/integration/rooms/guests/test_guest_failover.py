@@ -9,7 +9,6 @@ import trio
 
 from failover.rooms import saved_rooms
 from failover.rooms.host.guest_presence import ABSENT_S
-from failover.rooms.host.guests import RECLAIM_S
 from tests.integration.rooms.support.phones import Parlor
 from tests.support.tiers import long
 
@@ -195,22 +194,3 @@ async def test_a_phone_is_told_when_its_address_now_serves_another_room(wifi):
     await screen.close()
     await wifi.screen("TV1")
     assert (await ann.post("poll", room=room))["status"] == 421
-
-
-async def test_a_seat_is_reclaimed_by_name_only_while_disconnected_and_at_first_only_from_its_phone(wifi):
-    (screen,), (ann, bob) = await match(wifi, 1)
-    same_phone, stranger, code = wifi.phone(screen, ann.ip), wifi.phone(screen), screen.url.rpartition("/")[2]
-    for phone, name in ((stranger, " ANN"), (stranger, "TV1")):
-        assert (await phone.join(name))["error"] == "Another player has that name."
-    assert "still connected" in (await same_phone.join("Ann"))["error"]
-    ann.is_locked = bob.is_locked = True
-    await trio.sleep(2 * ABSENT_S)
-    assert (await stranger.post("hello", code=code))["former_names"] == []
-    assert "another phone" in (await stranger.join("Ann"))["error"]
-    assert (await same_phone.post("hello", code=code))["former_names"] == ["Ann"]
-    await same_phone.join("ann")
-    assert (await same_phone.look())["view"]["hand"] == "hand of Ann"
-    assert (await ann.poll())["status"] == (await ann.move("say", word="x"))["status"] == 410
-    await trio.sleep(RECLAIM_S)
-    await stranger.join("Bob")
-    assert (await stranger.look())["seat"] == 1

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import mimetypes
 import sys
 
 import pytest
 
 from failover import UsageError
-from failover.http.messages import HttpError
+from failover.http.messages import HttpError, Request
 from failover.rooms.guests.pages import BUILT_IN, Pages
+from failover.rooms.guests.ranges import requested_part
 from tests.integration.rooms.support.phones import Parlor
 
 
@@ -58,3 +60,61 @@ async def test_nothing_outside_the_folder_and_no_hidden_file_is_served(folder):
 def test_a_missing_page_is_reported_with_the_place_where_it_was_expected():
     with pytest.raises(UsageError, match=r"Own\.guest_page must be a folder with an index\.html, got .*nowhere"):
         pages_in("nowhere")
+
+
+async def get(folder, **headers):
+    """Request a file that holds the ten digits."""
+    (folder / "intro.mp4").write_text("0123456789")
+    named = {name.replace("_", "-").encode(): value.encode() for name, value in headers.items()}
+    return requested_part(Request("GET", b"/intro.mp4", named), await pages_in(folder).respond("/intro.mp4"))
+
+
+@pytest.mark.parametrize(
+    ("wanted", "body", "content_range"),
+    [
+        ("bytes=0-1", b"01", "bytes 0-1/10"),
+        ("bytes=7-", b"789", "bytes 7-9/10"),
+        ("bytes=8-99", b"89", "bytes 8-9/10"),
+        ("bytes=-2", b"89", "bytes 8-9/10"),
+        ("bytes=-99", b"0123456789", "bytes 0-9/10"),
+    ],
+)
+async def test_a_range_of_a_file_is_served(folder, wanted, body, content_range):
+    response = await get(folder, range=wanted)
+    assert (response.status, response.body, dict(response.headers)["content-range"]) == (206, body, content_range)
+
+
+@pytest.mark.parametrize("wanted", ["bytes=0-1,4-5", "bytes=5-2", "bytes=-", "lines=0-1", "bytes=0-" + "9" * 5000])
+async def test_a_range_that_is_not_understood_gets_the_whole_file(folder, wanted):
+    assert (await get(folder, range=wanted)).body == b"0123456789"
+
+
+@pytest.mark.parametrize("wanted", ["bytes=10-", "bytes=-0"])
+async def test_a_range_outside_the_file_is_refused(folder, wanted):
+    with pytest.raises(HttpError) as refusal:
+        await get(folder, range=wanted)
+    assert (refusal.value.response.status, refusal.value.response.headers) == (
+        416,
+        (("content-range", "bytes */10"),),
+    )
+
+
+async def test_a_file_is_sent_again_only_if_its_content_has_changed(folder):
+    etag = dict((await get(folder)).headers)["etag"]
+    assert (await get(folder, if_none_match=f'"other", W/{etag}')).status == 304
+    assert (await get(folder, if_none_match='"other"')).status == 200
+    assert (await get(folder, range="bytes=0-1", if_range=etag)).status == 206
+    assert (await get(folder, range="bytes=0-1", if_range='"other"')).status == 200
+    assert dict((await pages_in(folder).respond("/")).headers)["etag"] != etag
+
+
+@pytest.mark.parametrize("end", [".", ").", "%E3%80%82", "!"])
+async def test_a_link_works_with_the_punctuation_of_its_sentence(folder, end):
+    assert dict((await pages_in(folder).respond(f"/kqfmdxz{end}")).headers) == {"location": "/kqfmdxz"}
+
+
+async def test_pictures_and_programs_get_their_types_whatever_the_system_says(folder, monkeypatch):
+    monkeypatch.setattr(mimetypes, "guess_type", lambda name: ("text/plain", None))
+    (folder / "game.wasm").touch()
+    assert (await pages_in(folder).respond("/game.wasm")).content_type == "application/wasm"
+    assert (await pages_in(folder).respond("/my%20art/card.svg")).content_type == "image/svg+xml"
