@@ -56,6 +56,16 @@ class Phone:
         """Wait for the button with this text or `aria-label`, and tap it."""
         self.browser.click(label)
 
+    @contextmanager
+    def in_use(self) -> Iterator[None]:
+        """Keep the page from moving to another laptop, as a player's activity does.
+
+        The driver finds a button and clicks its position in two steps, so a move in between would lose the click.
+        """
+        timer = self.browser.run("return setInterval(() => dispatchEvent(new Event('keydown')), 50)")
+        yield
+        self.browser.run("clearInterval(arguments[0])", timer)
+
     def field(self, label: str) -> str:
         """Wait for the field whose label starts with `label`. Return a selector, valid until the next call."""
         self.browser.until(f"a field {label!r}", lambda: self.browser.run(_FIND_FIELD, label))

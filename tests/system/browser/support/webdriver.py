@@ -35,7 +35,7 @@ _FIND_BUTTON = """
 const [within, words] = arguments;
 const isReady = (button) => button.checkVisibility() && !button.matches("[aria-busy], form[aria-busy] *");
 const buttons = [...(document.querySelector(within)?.querySelectorAll("button") ?? [])];
-return buttons.find((each) => [each.innerText, each.ariaLabel].includes(words) && isReady(each)) ?? null;
+return buttons.find((each) => [each.innerText.trim(), each.ariaLabel].includes(words) && isReady(each)) ?? null;
 """
 
 

@@ -5,15 +5,15 @@ It has no headless mode, so each browser gets its own X server, with a window ma
 
 from __future__ import annotations
 
-import os
 import shutil
-import signal
 import socket
 import subprocess
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
+
+import psutil
 
 from tests.support.waiting import wait_for
 from tests.system.browser.support.webdriver import Browser
@@ -96,9 +96,8 @@ def open_webkit(sites: Mapping[str, str] | None = None) -> Iterator[WebKit]:
                 env=inherited | _VARIABLES | {"HOME": str(home)},
                 stdout=output,
                 stderr=output,
-                process_group=0,
             )
-        stack.callback(_kill_group, driver)
+        stack.callback(_kill_tree, driver)
         wait_for(lambda: _is_listening(port), lambda: f"WebKitWebDriver, which printed {log.read_text()!r}")
         yield WebKit(f"http://127.0.0.1:{port}", display, accepts_any_certificate=bool(sites))
 
@@ -114,8 +113,10 @@ def _is_listening(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-def _kill_group(driver: subprocess.Popen[bytes]) -> None:
+def _kill_tree(driver: subprocess.Popen[bytes]) -> None:
     """Kill the driver, the browser and the browser's helper processes."""
-    with suppress(ProcessLookupError):
-        os.killpg(driver.pid, signal.SIGKILL)
+    for process in psutil.Process(driver.pid).children(recursive=True):
+        with suppress(psutil.NoSuchProcess):
+            process.kill()
+    driver.kill()
     driver.wait()

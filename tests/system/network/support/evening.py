@@ -86,6 +86,9 @@ class Evening(ExitStack):
 
     def kill(self, number: int) -> None:
         """Kill one of several laptops, between two taps on each phone."""
-        self.tap()
-        self.laptops.pop(number).kill()
-        self.tap()
+        with ExitStack() as stack:
+            for phone in self.phones:
+                stack.enter_context(phone.in_use())
+            self.tap()
+            self.laptops.pop(number).kill()
+            self.tap()
