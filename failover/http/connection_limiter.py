@@ -18,6 +18,8 @@ CONNECTIONS_MAX = 512
 """Maximum number of concurrent HTTP connections, not counting the reserve."""
 RESERVE = 64
 """Number of additional connections, each of which may make one health check."""
+PROXY_SHARE = 0.75
+"""The rest of the connections remains for direct clients, whatever arrives through a proxy."""
 EVICTABLE_AFTER_S = 1.0
 """Seconds that a connection must have waited for a request before a new connection may replace it."""
 
@@ -27,8 +29,8 @@ class ConnectionLimiter:
 
     At the limit, a new connection replaces the one that has been waiting longest for a complete request. If all
     are in use, it goes into a reserve, where a health check is answered and any other request gets 503. With
-    `address_max`, the same applies among the connections from one IP address, unless that is a
-    proxy.
+    `address_max`, the same applies among the connections from one IP address. All proxies together
+    can use `PROXY_SHARE` of the connections instead.
     """
 
     def __init__(
@@ -48,8 +50,13 @@ class ConnectionLimiter:
     async def serve(self, stream: trio.abc.Stream) -> None:
         """Serve one connection until it closes."""
         connection = Connection(stream, self._site)
-        rivals = [each for each in self._regular if each.address == connection.address]
-        if len(rivals) < self._address_max or self._is_proxy(connection.address):
+        if self._is_proxy(connection.address):
+            rivals = [each for each in self._regular if self._is_proxy(each.address)]
+            rivals_max = int(PROXY_SHARE * self._count_max)
+        else:
+            rivals = [each for each in self._regular if each.address == connection.address]
+            rivals_max = self._address_max
+        if len(rivals) < rivals_max:
             rivals = self._regular if len(self._regular) >= self._count_max else []
         oldest = min(rivals, key=lambda each: each.idle_since, default=None)
         if oldest is not None and trio.current_time() - oldest.idle_since >= EVICTABLE_AFTER_S:
@@ -75,6 +82,10 @@ class ConnectionLimiter:
         request.is_last = True
         if request.path in self._site.probe_paths:
             return await self._site.respond(request)
-        limit = self._count_max if len(self._regular) >= self._count_max else self._address_max
+        limit = self._address_max
+        if len(self._regular) >= self._count_max:
+            limit = self._count_max
+        elif self._is_proxy(request.client.address):
+            limit = int(PROXY_SHARE * self._count_max)
         message = f"the limit of {limit} concurrent connections has been reached"
         raise HttpError(503, message, RETRY_AFTER)

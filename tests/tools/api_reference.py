@@ -68,7 +68,8 @@ PAGES = {
         "Game move lobby_move tick timer action Action adapter transient"
         " InvalidMove GameContext Player RoomHost create_room join_room"
         " resume_room open_room list_rooms saved_rooms SavedRoom Room Reply StateChanged PhaseChanged GameEvent"
-        " EventsMissed PlayerChanged MoveRejected RulesFailed HostMigrated ReachChanged Paused Resumed Split"
+        " EventsMissed PlayerChanged SeatRequested SeatMoved MoveRejected RulesFailed HostMigrated"
+        " ReachChanged Paused Resumed Split"
         " SplitEnded MovesDiscarded OutOfSync RoomClosed RoomEvent LocalRoom",
         package="failover.rooms",
     ),

@@ -20,7 +20,8 @@ from failover.logs import player_logger
 from failover.rooms.events import SeatRequested
 from failover.rooms.player.link import Link
 from failover.rooms.player.requests import send_command
-from failover.rooms.protocol.commands import AnswerClaim
+from failover.rooms.protocol.answers import CANNOT_APPROVE
+from failover.rooms.protocol.commands import MALFORMED, AnswerClaim
 from failover.rooms.protocol.view import RoomView
 
 log = player_logger()
@@ -111,6 +112,8 @@ class Approvals:
                 outcome = await send_command(self._member, command)
         except (trio.TooSlowError, Closed, OutcomeUnknown):
             return "The game is paused or closed, so your answer has not been confirmed."
+        if outcome.error == MALFORMED:
+            return CANNOT_APPROVE
         if outcome.error is not None:
             return outcome.error
         if command.is_approved:

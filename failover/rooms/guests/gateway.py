@@ -390,8 +390,11 @@ class Gateway:
         details: dict[str, Any] = {}
         former = room.find_former_phone(token_hash)
         if former is not None and (guest := room.find(former.guest_id)) is not None:
-            message = "Your seat has moved to another phone. You can take it back."
-            details["former_name"] = guest.name
+            message = "Your seat has moved to another phone."
+            details["has_seat_moved"] = True
+            if former.can_take_back:
+                message += " You can take it back."
+                details["former_name"] = guest.name
         if (claim := room.find_claim(token_hash)) is not None:
             message = self._advice(claim)
             details["seat_request"] = claim.number
@@ -400,8 +403,8 @@ class Gateway:
     def _advice(self, claim: Claim) -> str:
         """Return the sentences for a phone whose claim is waiting for approval."""
         room = self._member.state.room
-        owners = [each for each in room.people if each.is_owner and not each.is_guest]
-        place = " or ".join(f"{each.name}'s computer" for each in owners)
+        owners = [each for each in room.people if each.is_owner and each.is_connected and not each.is_guest]
+        place = " or ".join(f"{each.name}'s computer" for each in owners) or "a computer"
         requests = self._link.seat_requests
         if requests.url and not requests.is_shown and requests.pending(room, self._member.id):
             place = f"{self._link.name}'s computer, and open {requests.url} there"

@@ -1,8 +1,8 @@
 """Moves a guest's seat from one phone to another.
 
 The token is a guest's only credential. A phone that lacks it can only claim the seat, and an owner at a computer
-decides. That owner may be wrong, so the phone that had the seat can always take it back. A token that has a seat
-has no claim and no former seat.
+decides. That owner may be wrong, so a phone that has lost the seat can take it back. The seat's first phone can
+always do that. Any other can do it once for each approval, so that the owner can also shut out an impostor.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ from failover.rooms.protocol.answers import NAME_TAKEN, GuestAnswer, Outcome, pa
 from failover.rooms.protocol.commands import AnswerClaim
 from failover.rooms.protocol.state import SEAT_MOVED, Claim, FormerPhone, Guest
 
-CLAIMS_MAX = 16
+CLAIMS_MAX = 4
+"""How many phones can be asking for one seat."""
 FORMER_PHONES_MAX = 4
-"""How many phones can take one seat back. The seat's first phone is always among them."""
+"""How many former phones of one seat are remembered. The seat's first phone is always among them."""
 NUMBERS = range(100, 1000)
 
 
@@ -31,7 +32,7 @@ def add(draft: Draft, namesake: Player, token_hash: bytes) -> Claim:
         return claim
     withdraw(draft, token_hash)
     room = draft.room
-    if len(room.claims) >= CLAIMS_MAX:
+    if sum(each.guest_id == namesake.id for each in room.claims) >= CLAIMS_MAX:
         raise InvalidMove(f"{NAME_TAKEN} Too many phones are waiting for approval, so try again later.")
     taken = {each.number for each in room.claims}
     free = [each for each in NUMBERS if each not in taken]
@@ -58,46 +59,65 @@ def answer(draft: Draft, command: AnswerClaim, owner: Player) -> None:
         return
     if draft.room.find_guest(claim.token_hash) is not None:  # an older host has admitted it under another name
         raise InvalidMove("That phone has joined under another name. Decline its request.")
-    _remember_phone(draft, claim.guest_id)
-    _hand_over(draft, claim.guest_id, Guest(claim.token_hash, "", 0.0, draft.room.event_count))
+    _set_rights(draft, {claim.token_hash}, can_take_back=True)
+    _hand_over(draft, claim.guest_id, claim.token_hash)
 
 
 def take_back(draft: Draft, token_hash: bytes) -> None:
-    """Return a seat to a phone that had it. The phones that have had it since then lose any right to it."""
+    """Return a seat to a phone that had it. The phones that have had it since then lose their right to it."""
     phone = draft.room.find_former_phone(token_hash)
     assert phone is not None
-    phones = draft.room.former_phones
-    position = phones.index(phone)
-    later = [each for each in phones[position:] if each.guest_id != phone.guest_id]
-    draft.room = replace(draft.room, former_phones=(*phones[:position], *later))
-    _hand_over(draft, phone.guest_id, phone.guest)
+    _hand_over(draft, phone.guest_id, token_hash)
+    tokens = [each.guest.token_hash for each in draft.room.former_phones if each.guest_id == phone.guest_id]
+    start = max(1, tokens.index(token_hash))
+    _set_rights(draft, set(tokens[start:]), can_take_back=False)
 
 
 def bind(draft: Draft, guest_id: bytes, guest: Guest) -> None:
-    """Make `guest.token_hash` the credential of one guest, and of nothing else."""
+    """Make `guest.token_hash` the credential of one guest, and of no other."""
     withdraw(draft, guest.token_hash)
-    room = draft.room
-    if (former := room.find_former_phone(guest.token_hash)) is not None:
-        last = former.guest  # its calls for the former seat must not run for this one
+    phones = draft.room.former_phones
+    if (former := draft.room.find_former_phone(guest.token_hash)) is not None:
+        last = former.guest  # none of its earlier calls may run again
         guest = replace(guest, number=last.number, call_id=last.call_id, reply=last.reply)
-    others = tuple(each for each in room.former_phones if each != former)
-    draft.room = replace(room, guests=room.guests | {guest_id: guest}, former_phones=others)
+        if former.guest_id != guest_id:
+            phones = tuple(each for each in phones if each != former)
+    draft.room = replace(draft.room, guests=draft.room.guests | {guest_id: guest}, former_phones=phones)
 
 
-def _remember_phone(draft: Draft, guest_id: bytes) -> None:
-    guest = draft.room.guests[guest_id]
-    if guest.reply:  # drop the move's return value, which may be large, and whose type may change
-        error = parse_guest_answer_untrusted(guest.reply).outcome.error
-        guest = replace(guest, reply=GuestAnswer(None, Outcome(error)).encode())
-    phones = [*draft.room.former_phones, FormerPhone(guest_id, guest)]
-    own = [each for each in phones if each.guest_id == guest_id]
-    if len(own) > FORMER_PHONES_MAX:
-        phones.remove(own[1])
+def _hand_over(draft: Draft, guest_id: bytes, token_hash: bytes) -> None:
+    player = draft.player(guest_id)
+    previous = draft.room.guests[guest_id]
+    bind(draft, guest_id, Guest(token_hash, "", 0.0, draft.room.event_count))
+    _remember(draft, FormerPhone(guest_id, _without_value(previous)))
+    draft.announce(SEAT_MOVED, player.name)
+    seating.reconnect(draft, player)
+
+
+def _remember(draft: Draft, phone: FormerPhone) -> None:
+    phones = list(draft.room.former_phones)
+    if (known := draft.room.find_former_phone(phone.guest.token_hash)) is not None:
+        phones[phones.index(known)] = replace(known, guest=phone.guest)
+    else:
+        phones.append(phone)
+    holder = draft.room.guests[phone.guest_id].token_hash
+    _, *later = (each for each in phones if each.guest_id == phone.guest_id)
+    if len(later) >= FORMER_PHONES_MAX:
+        phones.remove(next(each for each in later if each.guest.token_hash != holder))
     draft.room = replace(draft.room, former_phones=tuple(phones))
 
 
-def _hand_over(draft: Draft, guest_id: bytes, guest: Guest) -> None:
-    player = draft.player(guest_id)
-    bind(draft, guest_id, guest)
-    draft.announce(SEAT_MOVED, player.name)
-    seating.reconnect(draft, player)
+def _without_value(guest: Guest) -> Guest:
+    """Drop the last move's return value, which may be large, and whose type may change with the rules."""
+    if not guest.reply:
+        return guest
+    error = parse_guest_answer_untrusted(guest.reply).outcome.error
+    return replace(guest, reply=GuestAnswer(None, Outcome(error)).encode())
+
+
+def _set_rights(draft: Draft, token_hashes: set[bytes], *, can_take_back: bool) -> None:
+    phones = list(draft.room.former_phones)
+    for index, phone in enumerate(phones):
+        if phone.guest.token_hash in token_hashes:
+            phones[index] = replace(phone, can_take_back=can_take_back)
+    draft.room = replace(draft.room, former_phones=tuple(phones))

@@ -82,10 +82,12 @@ def join(draft: Draft, command: GuestJoin) -> Outcome:
 
 
 def is_taking_back(room: RoomState, token_hash: bytes, name: str) -> bool:
-    """Return whether a phone that joins with this name asks for a seat that its token once had."""
+    """Return whether a phone that joins with this name asks for a seat that its token can take back."""
     former = room.find_former_phone(token_hash)
     namesake = find_namesake(room, name)
-    return former is not None and namesake is not None and namesake.id == former.guest_id
+    if former is None or namesake is None:
+        return False
+    return former.can_take_back and namesake.id == former.guest_id
 
 
 def find_namesake(room: RoomState, name: str) -> Player | None:

@@ -226,7 +226,11 @@ def _run_lobby_move(draft: Draft, method: Method, arguments: bytes, player: Play
 
 
 def _ban(draft: Draft, person: Player | None, owner: Player) -> None:
-    draft.room = replace(draft.room, guest_code="")  # the person has seen this code
+    if owner.is_guest and draft.room.phase == "playing":
+        _require_no_owner_away(draft.room, owner)
+    draft.room = replace(
+        draft.room, guest_code="", claims=()
+    )  # the person has seen this code, and may have used it
     if person is not None:
         if person.is_guest:
             guests.remove(draft, person)
@@ -237,6 +241,15 @@ def _ban(draft: Draft, person: Player | None, owner: Player) -> None:
             banned = (*draft.room.banned, person.name)
             draft.room = replace(draft.room, banned=banned[-BANNED_MAX:])
     seating.start_if_ready(draft)
+
+
+def _require_no_owner_away(room: RoomState, owner: Player) -> None:
+    """A guest who is the owner only because a phone is locked could empty a seat for her own second tab."""
+    for player in room.players:
+        if player.id == owner.id:
+            return
+        if room.is_away(player):
+            raise InvalidMove(f"While {player.name} is away, only a computer can remove a player from the match.")
 
 
 def _require_no_match(draft: Draft) -> None:

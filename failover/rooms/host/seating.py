@@ -54,17 +54,24 @@ def update_members(draft: Draft, people: Sequence[Presence]) -> None:
             _enqueue(draft, Player(NO_SEAT, presence.name, presence.id))
         elif known is not None and known.is_connected != presence.is_connected:
             set_connected(draft, known, presence.is_connected)
+    _adopt_disconnected_guests(draft)
     fill_seats(draft)
     try_to_start(draft)
+
+
+def _adopt_disconnected_guests(draft: Draft) -> None:
+    """Start the away period of the guests who went dark under an older host, which knows no such period."""
+    known = (*draft.room.away, *draft.room.expired)
+    for person in draft.room.people:
+        if draft.game.guest_away_s and person.is_guest and not person.is_connected and person.id not in known:
+            _set_away(draft, person.id, True)
 
 
 def set_connected(draft: Draft, player: Player, is_connected: bool) -> None:
     """Record that a person has disconnected or reconnected."""
     was_away = draft.room.is_away(player)
-    away = [each for each in draft.room.away if each != player.id]
-    if player.is_guest and not is_connected and draft.game.guest_away_s:
-        away.append(player.id)
-    draft.room = replace(draft.room, away=tuple(away))
+    if player.is_guest:
+        _set_away(draft, player.id, not is_connected)
     player = replace(player, is_connected=is_connected)
     if player.is_spectator and is_connected and not was_away:
         _enqueue(draft, player)  # the free seats may have been promised to others meanwhile
@@ -83,8 +90,17 @@ def reconnect(draft: Draft, guest: Player) -> None:
 def stop_waiting(draft: Draft, guest_id: bytes) -> None:
     """Record that a guest has been disconnected for `Game.guest_away_s`. This frees no seat."""
     if guest_id in draft.room.away:
-        draft.room = replace(draft.room, away=tuple(each for each in draft.room.away if each != guest_id))
+        _set_away(draft, guest_id, False)
+        draft.room = replace(draft.room, expired=(*draft.room.expired, guest_id))
         try_to_start(draft)
+
+
+def _set_away(draft: Draft, guest_id: bytes, is_away: bool) -> None:
+    away = set(draft.room.away) - {guest_id}
+    if is_away and draft.game.guest_away_s:
+        away.add(guest_id)
+    expired = set(draft.room.expired) - {guest_id}
+    draft.room = replace(draft.room, away=tuple(sorted(away)), expired=tuple(sorted(expired)))
 
 
 def add_bot(draft: Draft, name: str) -> None:

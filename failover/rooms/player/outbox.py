@@ -18,8 +18,18 @@ from failover.rooms.events import MoveRejected
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.requests import KeyedRequest
-from failover.rooms.protocol.answers import OUTDATED, Outcome, batch_outcomes
-from failover.rooms.protocol.commands import BATCH_MAX, Batch, Command, Move, Ready, Start, Watch
+from failover.rooms.protocol.answers import CANNOT_APPROVE, OUTDATED, Outcome, batch_outcomes
+from failover.rooms.protocol.commands import (
+    BATCH_MAX,
+    MALFORMED,
+    AnswerClaim,
+    Batch,
+    Command,
+    Move,
+    Ready,
+    Start,
+    Watch,
+)
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
@@ -193,6 +203,8 @@ async def _outcomes_of(member: Member[RoomView], request: KeyedRequest, *, is_ou
         outcome = await request.withdraw(member) or Outcome(error=OUTDATED)
     else:
         outcome = await request.send(member)
+    if isinstance(command, AnswerClaim) and outcome.error == MALFORMED:
+        return [Outcome(error=CANNOT_APPROVE)]
     if not isinstance(command, Batch):
         return [outcome]
     if outcome.error is not None:

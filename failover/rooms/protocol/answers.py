@@ -10,6 +10,7 @@ from failover.rooms.values.conversion import decode_untrusted, encode
 WRONG_CODE = "This code is not valid. Scan the QR code again."
 OUTDATED = "That was chosen in another copy of the game, so it had no effect."
 NAME_TAKEN = "Another player has that name."
+CANNOT_APPROVE = "The host has an older failover library, which cannot answer requests for seats."
 _BUG_MARKER = "Bug in "
 """Part of the protocol: gateways of every release recognize an unexpected exception by this start of a reason."""
 

@@ -30,6 +30,7 @@ _EXTRAS = {
     "clock": {"offset": 0.0, "stopped_at": None},
     "inputs": [],
     "away": [],
+    "expired": [],
     "claims": [],
     "former_phones": [],
 }

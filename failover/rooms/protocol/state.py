@@ -81,11 +81,12 @@ class Claim:
 
 @dataclass(frozen=True)
 class FormerPhone:
-    """A phone whose seat an owner has given to another one. Its token can take the seat back."""
+    """A phone that has lost a seat to another one. It may have the seat again by now."""
 
     guest_id: bytes
     guest: Guest
     """The record from before the handover, so that a late copy of one of the phone's calls never runs again."""
+    can_take_back: bool = True
 
 
 @dataclass(frozen=True)
@@ -147,9 +148,11 @@ class RoomState:
     """For each seat, a checksum of the last live value with which the rules changed the room, or 0."""
     away: tuple[bytes, ...] = ()
     """The ids of the guests whose `Game.guest_away_s` is running. An older host leaves stale ids here."""
+    expired: tuple[bytes, ...] = ()
+    """Those whose period is over. A disconnected guest in neither list went dark under an older host."""
     claims: tuple[Claim, ...] = ()
     former_phones: tuple[FormerPhone, ...] = ()
-    """Oldest first."""
+    """In the order in which they first had their seats."""
 
     @property
     def stage(self) -> int:
@@ -180,7 +183,7 @@ class RoomState:
         return next((each for each in self.claims if each.token_hash == token_hash), None)
 
     def find_former_phone(self, token_hash: bytes) -> FormerPhone | None:
-        """Return the phone whose token has this hash, if it can take a seat back."""
+        """Return the phone whose token has this hash, if it has ever lost a seat to another one."""
         return next((each for each in self.former_phones if each.guest.token_hash == token_hash), None)
 
     def is_away(self, player: Player) -> bool:
@@ -209,6 +212,7 @@ class RoomState:
             guests={each.id: self.guests[each.id] for each in people if each.id in self.guests},
             gateways={each.id: self.gateways[each.id] for each in people if each.id in self.gateways},
             away=tuple(each for each in self.away if each in ids),
+            expired=tuple(each for each in self.expired if each in ids),
             claims=tuple(each for each in self.claims if each.guest_id in ids),
             former_phones=tuple(each for each in self.former_phones if each.guest_id in ids),
         )

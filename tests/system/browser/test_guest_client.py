@@ -120,16 +120,22 @@ def test_a_phone_whose_seat_has_moved_can_take_it_back(game, browser):
         until(browser, "other.view && room.status === 'joining' && room.view === null")
         assert browser.run("return [room.formerNames, room.notice.includes('take it back')]") == [["Ann"], True]
         assert browser.run("return room.join('Ann').then(() => room.send('say', {word: 'mine'}))") == 1
-        until(browser, "other.status === 'removed'")
+        until(
+            browser,
+            "other.status === 'joining' && !other.formerNames.length && other.notice.includes('has moved')",
+        )
 
 
-def test_a_new_seat_never_gets_a_token_from_a_link(game, browser):
+def test_neither_a_request_nor_a_new_seat_gets_its_token_from_a_link(game, browser):
     with create_room(game, name="TV", plays=False) as room:
         play(browser, room)
         lose_token_and_ask(browser, room)
         planted = browser.run("return requests.find((each) => each.path === 'join').token")
         browser.run("localStorage.clear()")
         visit(browser, f"{room.url}#token={planted}", "joining")
+        browser.reload()
+        until(browser, "room.status === 'joining'")
+        assert browser.run("return room.notice") == ""
         browser.run("return room.join('Bob').catch(() => {})")
         assert browser.run("return requests.find((each) => each.path === 'join').token") != planted
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -11,7 +12,9 @@ import pytest
 
 from failover import Settings
 from tests.support.instrumentation import RELAXED
+from tests.support.paths import ROOT
 from tests.system.support.cluster import Cluster
+from tests.tools.benchmarks.comparison import extract
 
 WORKER = "tests.system.processes.programs.worker"
 OpenCluster = Callable[..., Cluster]
@@ -27,3 +30,13 @@ def open_cluster(tmp_path: Path) -> Iterator[OpenCluster]:
             return stack.enter_context(Cluster(size, tmp_path, **options))
 
         yield start
+
+
+@pytest.fixture
+def released(tmp_path_factory, release, require) -> Path:
+    """A folder with the library of the commit `release`."""
+    require(
+        subprocess.run(["git", "cat-file", "-e", release], cwd=ROOT, check=False).returncode == 0,
+        "needs the Git history; run `git fetch --unshallow`",
+    )
+    return extract(release, tmp_path_factory.mktemp("released"))

@@ -5,9 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import signal
-import subprocess
 import sys
-from pathlib import Path
 
 import psutil
 import pytest
@@ -17,7 +15,6 @@ from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.support.children import Child
 from tests.system.support.room_party import Party
-from tests.tools.benchmarks.comparison import extract
 
 FIVE = ("Ada", "Ben", "Cyn", "Dev", "Eve")
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="needs SIGSTOP or logind")
@@ -149,16 +146,6 @@ def test_closing_the_lid_of_one_of_two_leaves_the_other_playing(tmp_path, requir
         party.kill_during_play(other)  # the sleeper is a full partner again
         party.check_history()
         assert party.alarms() == []
-
-
-@pytest.fixture
-def released(tmp_path_factory, release, require) -> Path:
-    """A folder with the library of the commit `release`."""
-    require(
-        subprocess.run(["git", "cat-file", "-e", release], cwd=ROOT, check=False).returncode == 0,
-        "needs the Git history; run `git fetch --unshallow`",
-    )
-    return extract(release, tmp_path_factory.mktemp("released"))
 
 
 @pytest.mark.parametrize("release", ["454c94c2"])

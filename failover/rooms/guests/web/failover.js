@@ -126,7 +126,10 @@ class Room {
     for (const type of ["pointerdown", "keydown", "input"]) addEventListener(type, () => this.#onUse(), true);
     addEventListener("beforeinput", (event) => this.#typedIn.add(event.target), true);
     addEventListener("pagehide", () => this.#flushCalls());
-    document.addEventListener("visibilitychange", () => this.#wake());
+    document.addEventListener("visibilitychange", () => {
+      if (this.player && !document.hidden) this.#keepScreenAwake(); // a hidden page loses its lock
+      this.#wake();
+    });
     queueMicrotask(() => this.#run());
   }
 
@@ -188,14 +191,16 @@ class Room {
       if (!token || this.phase !== "connecting") continue;
       this.#resume(token, fragment);
       const latest = await this.#follow();
-      if (latest.former_name || latest.seat_request) refusal = { ...latest, token };
+      // A request that came with a link is its sender's, who would get the seat if this phone showed the number.
+      const isForeign = latest.seat_request && token !== load("localStorage", "failover.claim", null);
+      if (!isForeign && (latest.has_seat_moved || latest.seat_request)) refusal = { ...latest, token };
     }
-    while (this.phase === "connecting" || refusal.former_name) {
+    while (this.phase === "connecting" || refusal.has_seat_moved) {
       await this.#forgetSeat();
       await this.#askForName(refusal.token ? "" : fragment.get("route"), refusal);
       await this.#until(() => this.#token);
       refusal = { ...(await this.#follow()), token: this.#token };
-      if (!refusal.former_name) break;
+      if (!refusal.has_seat_moved) break;
     }
     this.#change({ status: this.#calls[0]?.body.type === "leave" || this.status === "left" ? "left" : "removed" });
     this.#wakeLock?.then((lock) => lock?.release());
@@ -287,6 +292,7 @@ class Room {
     if (this.#token) return this.#until(() => this.status !== "joining");
     if (response.status === 403) this.#change({ needsCode: true });
     if (response.seat_request) {
+      save("localStorage", "failover.claim", token);
       this.#change({ notice: response.error });
       this.#awaitApproval(token);
     } else {
@@ -445,7 +451,7 @@ class Room {
       if (response.status === 410 || response.status === 400) return response;
       polled = response.status === 200 ? origin : null;
       if (!polled) continue;
-      if (!body.wait) this.#keepScreenAwake(); // a hidden page loses its lock
+      if (!body.wait) this.#keepScreenAwake();
       this.#update(response);
       if (response.is_paused) {
         const running = await this.#firstToAnswer(false);

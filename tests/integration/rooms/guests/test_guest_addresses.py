@@ -100,12 +100,23 @@ async def test_a_forwarded_address_counts_only_from_a_configured_proxy(wifi, cap
     assert [f"behind {PROXY}" in each.message for each in caplog.records] == [True]
 
 
-async def test_a_proxy_may_hold_more_connections_than_a_phone(wifi):
-    screen = await wifi.screen("TV", **PUBLIC)
+async def test_a_proxy_may_hold_more_connections_than_a_phone_but_not_all(wifi):
+    code = code_of(await wifi.screen("TV", **PUBLIC))
     streams = [wifi.connect("http://10.0.0.1:8350", PROXY) for _ in range(ADDRESS_CONNECTIONS_MAX)]
     await trio.sleep(0.1)
-    assert await hello(wifi, code_of(screen)) == 200
-    assert streams
+    assert await hello(wifi, code) == 200
+    streams += [wifi.connect("http://10.0.0.1:8350", PROXY) for _ in range(2 * ADDRESS_CONNECTIONS_MAX)]
+    await trio.sleep(0.1)
+    assert [await hello(wifi, code, peer=each) for each in (PROXY, "10.0.1.1")] == [503, 200]
+
+
+async def test_a_flood_through_the_proxy_does_not_tie_up_its_connections(wifi):
+    code = code_of(await wifi.screen("TV", **PUBLIC))
+    async with trio.open_nursery() as nursery:
+        for _ in range(1000):
+            nursery.start_soon(lambda: hello(wifi, "wrong", forwarded="203.0.113.7"))
+            await trio.sleep(0.0005)
+        assert await hello(wifi, code, forwarded="198.51.100.1") == 200
 
 
 async def test_the_screen_says_why_there_is_no_address_until_the_network_is_back(wifi, monkeypatch, capsys):

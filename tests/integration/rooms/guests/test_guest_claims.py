@@ -83,7 +83,10 @@ async def test_the_old_token_takes_the_seat_back_even_after_a_kick_and_its_calls
     assert (await ann.join("Ann"))["status"] == 200
     assert (await ann.repeat("say", word="two"))["rejected"] is None
     assert (await ann.look())["view"]["words"] == ["one", "two", "three"]
-    assert "former_name" not in await impostor.poll()
+    refusal = await impostor.poll()
+    assert refusal["has_seat_moved"] and "former_name" not in refusal
+    ann.event = 0
+    assert (await ann.poll(wait=False))["events"] == []
     assert (await impostor.join("Ann"))["status"] == 403
     assert await status(bob) == 410
 
@@ -95,6 +98,41 @@ async def test_the_first_phone_can_take_the_seat_back_after_any_number_of_approv
     assert (await phones[-2].join("Ann"))["status"] == 200
     assert (await ann.join("Ann"))["status"] == 200
     assert (await phones[-2].join("Ann"))["status"] == 409
+
+
+async def test_a_second_approval_shuts_out_an_impostor_and_repeats_no_call(wifi, table):
+    screen, _, _ = table
+    impostor = await hand_over(wifi, screen)
+    borrowed = await hand_over(wifi, screen)
+    await borrowed.move("say", word="one")
+    await borrowed.move("say", word="two")
+    await impostor.join("Ann")
+    await borrowed.join("Ann")
+    await screen.room.approve(*requests(screen))
+    assert (await impostor.join("Ann"))["status"] == 409
+    await borrowed.repeat("say", word="two")
+    assert (await borrowed.look())["view"]["words"] == ["one", "two"]
+
+
+async def test_a_guest_who_is_the_owner_only_while_a_phone_is_dark_cannot_empty_its_seat(wifi, table):
+    screen, ann, bob = table
+    ann.is_locked = True
+    await trio.sleep(10)
+    state = await bob.look()
+    assert state["player"]["is_owner"]
+    assert "While Ann is away" in (await bob.call("kick", player=state["players"][0]["id"]))["rejected"]
+    await trio.sleep(Parlor.guest_away_s)
+    assert (await bob.call("kick", player=state["players"][0]["id"]))["rejected"] is None
+    await screen.until(lambda room: room.players[0].has_left)
+
+
+async def test_requests_for_one_seat_do_not_block_another_and_a_kick_ends_them(wifi, table):
+    screen, _, _ = table
+    for _ in range(5 * CLAIMS_MAX):
+        await wifi.phone(screen).join("Ann")
+    assert "seat_request" in await wifi.phone(screen).join("Bob")
+    await screen.room.kick("Bob")
+    assert requests(screen) == ()
 
 
 async def test_an_approval_reaches_only_the_phone_that_shows_its_number(wifi, table):

@@ -12,6 +12,7 @@ from failover import UsageError
 from failover.http.messages import Response
 from failover.rooms import LocalRoom, move
 from failover.rooms.guests.pages import Pages
+from failover.rooms.host import seating
 from failover.rooms.host.guest_presence import ABSENT_S
 from tests.integration.rooms.support.phones import Parlor
 
@@ -118,6 +119,18 @@ async def test_a_guest_stays_away_across_a_host_migration_and_the_next_host_ends
     await trio.sleep(AWAY_S)
     third.seen()
     assert [each.name for each in third.room.players] == ["Ann"]
+
+
+async def test_a_guest_who_went_dark_under_an_older_host_is_away_but_an_absent_one_stays_absent(wifi, monkeypatch):
+    (first, _, _), (ann, bob, cat) = await lobby(wifi, laptops=3)
+    await lock(cat, seconds=AWAY_S + 10)
+    with monkeypatch.context() as older:
+        older.setattr(seating, "_set_away", lambda *arguments: None)
+        await lock(bob)
+    assert names((await ann.look())["absent"]) == ["Bob", "Cat"]
+    await first.crash()
+    await trio.sleep(10)
+    assert names((await ann.look())["absent"]) == ["Cat"]
 
 
 async def test_a_spectator_who_is_away_keeps_her_place_in_the_queue_but_joins_no_running_match(wifi):
