@@ -103,7 +103,8 @@ class Moment:
 
     event: str
     """`ping` is the response to the check that precedes `location.replace`, which then fires `beforeunload`."""
-    after_ms: int
+    after_ms: int | None
+    """None taps at once, without a timer."""
     page_delay_ms: int = 0
 
 
@@ -114,6 +115,8 @@ MOMENTS = [
     Moment("beforeunload", 100, page_delay_ms=400),
     Moment("beforeunload", 400, page_delay_ms=400),
 ]
+LAST_MOMENT = Moment("leaving", None)
+"""Too late to stop the navigation, or to wait for the first call's response. Only `SCRIPT` has this event."""
 MANY_MOMENTS = [
     *(Moment("ping", after_ms) for after_ms in (0, 1, 2, 5)),
     *(Moment("beforeunload", after_ms) for after_ms in (0, 1, 2, 4, 6, 8, 12, 16, 24, 32, 48, 64)),
@@ -137,7 +140,7 @@ const tap = () => {
   button.dispatchEvent(new PointerEvent("pointerdown", { bubbles: true }));
   button.click();
 };
-addEventListener(event, () => setTimeout(tap, afterMs), { once: true });
+addEventListener(event, afterMs === null ? tap : () => setTimeout(tap, afterMs), { once: true });
 
 const realFetch = fetch;
 let hasSwitched = false;
@@ -150,11 +153,13 @@ window.fetch = async (url, options) => {
   return response;
 };
 """
+TAKE_TAP_COUNT = "const count = Number(localStorage.taps ?? 0); localStorage.taps = 0; return count"
 
 SCRIPTED_PAGE = '<!doctype html><script type="module" src="/script.js"></script><body>'
 SCRIPT = """
 import { connect } from "/failover.js";
 
+addEventListener("pagehide", () => dispatchEvent(new Event("leaving"))); // before the client's own listener
 window.client = connect();
 client.on("change", () => (document.body.innerText = JSON.stringify(client.view)));
 """
@@ -181,21 +186,25 @@ def force_move(evening):
 
 def tap_during_moves(evening, moments, delay_file):
     (phone,) = evening.phones
+    browser = phone.browser
     is_idle = "return !window.client?.pending && !document.querySelector('[aria-busy]')"
-    count_taps = "return Number(localStorage.taps ?? 0)"
-    counted = []
     for moment in moments:
+        print(moment)
+        former_origin = browser.run("return location.origin")
         delay_file.write_text(str(moment.page_delay_ms / 1000))
-        phone.browser.run(TAP_AT_MOMENT, moment.event, moment.after_ms)
+        browser.run(TAP_AT_MOMENT, moment.event, moment.after_ms)
         force_move(evening)
-        phone.browser.until("no pending tap", lambda: phone.browser.run(is_idle))
-        counted.append((moment, evening.status(0)["view"]))
-    print("The total after each move:", *counted, sep="\n")
-    delay_file.unlink()
-    evening.taps[0] = phone.browser.run(count_taps)
-    force_move(evening)
-    evening.taps[0] += phone.browser.run(count_taps)
+        delay_file.unlink()
+        browser.until("no pending tap", lambda: browser.run(is_idle))
+        # The former page would send the calls that it has stored, and so hide their loss. A style sheet does not.
+        url = browser.run("return location.href")
+        browser.open(f"{former_origin}/page.css")
+        evening.taps[0] += browser.run(TAKE_TAP_COUNT)
+        browser.open(url)
+        evening.check()
     assert evening.taps[0]
+    force_move(evening)  # the calls that the last page has stored must not count again
+    browser.until("no pending tap", lambda: browser.run(is_idle))
     evening.check()
 
 
@@ -211,7 +220,9 @@ def test_a_tap_counts_once_while_the_page_is_moving(play, tmp_path, engine, mome
     )
 
 
-@pytest.mark.parametrize("moments", [MOMENTS[1::2], *long(MANY_MOMENTS)], ids=["some", "many"])
+@pytest.mark.parametrize(
+    "moments", [[Moment("beforeunload", 0), LAST_MOMENT], *long(MANY_MOMENTS)], ids=["some", "many"]
+)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_two_calls_in_a_row_count_once_each_while_the_page_is_moving(play, tmp_path, engine, moments):
     delay_file = tmp_path / "delay"
