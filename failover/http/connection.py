@@ -47,6 +47,8 @@ LINGER_S = 1.0
 Closing at once could make a client that is still sending miss the error response.
 """
 SEND_SIZE = 65_536
+SLICE_TIMEOUT_S = 30.0
+"""Seconds allowed for each slice of a download. On a crowded link, TCP can starve one connection for a while."""
 
 _DISCONNECTED = (trio.BrokenResourceError, trio.ClosedResourceError)
 
@@ -145,10 +147,10 @@ class Connection:
     async def _send_slices(
         self, head: bytes, body: bytes | memoryview, on_progress: Callable[[], None] | None
     ) -> None:
-        """Send a response. With `Site.timeout_s`, a client that stops reading is treated like an idle one."""
+        """Send a response. With `Site.timeout_s`, a client that stops reading can be evicted like an idle one."""
         for data in chain([head], (bytes(body[at : at + SEND_SIZE]) for at in range(0, len(body), SEND_SIZE))):
             if self._site.timeout_s is not None:
-                self._set_timeout(self._site.timeout_s)
+                self._set_timeout(SLICE_TIMEOUT_S if body else self._site.timeout_s)
                 self.idle_since = trio.current_time()
             await self._client.send(data)
             if on_progress is not None:

@@ -23,4 +23,4 @@ class Site:
     detect_protocol: Callable[[bytes], ProtocolSwitch | None] | None = None
     """Lets another protocol share the port. Takes a connection's first bytes, and returns None for HTTP."""
     timeout_s: float | None = None
-    """Replaces the default limits for an idle connection, for a request to arrive, and for a stalled download."""
+    """Replaces the default limits for an idle connection and for a request to arrive, and bounds a download."""

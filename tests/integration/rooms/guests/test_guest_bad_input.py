@@ -9,6 +9,7 @@ import pytest
 import trio
 import trio.testing
 
+from failover.http.connection import SLICE_TIMEOUT_S
 from failover.http.messages import Response
 from failover.rooms.guests.limits import LIMITS
 from failover.rooms.guests.pages import Pages
@@ -134,7 +135,7 @@ async def test_large_bodies_are_limited_before_they_are_parsed(ann, wifi):
     await check_unaffected(ann)
 
 
-async def test_a_download_that_is_not_read_is_closed(ann, wifi, monkeypatch):
+async def test_a_download_survives_a_slow_link_but_is_closed_if_it_is_not_read(ann, wifi, monkeypatch):
     async def respond(pages, path):
         return Response(body=bytes(1_000_000))
 
@@ -142,7 +143,10 @@ async def test_a_download_that_is_not_read_is_closed(ann, wifi, monkeypatch):
     stream = wifi.connect(ann.laptop.url, "10.0.2.1", trio.testing.lockstep_stream_pair)
     await stream.send_all(b"GET /big.png HTTP/1.1\r\nHost: 10.0.0.1\r\n\r\n")
     assert b"content-length: 1000000" in await stream.receive_some()
-    await trio.sleep(TIMEOUT_S + 0.1)
+    for _ in range(3):
+        await trio.sleep(2 * TIMEOUT_S)
+        assert await stream.receive_some()
+    await trio.sleep(SLICE_TIMEOUT_S + 0.1)
     assert sum([len(chunk) async for chunk in stream]) < 100_000
 
 
