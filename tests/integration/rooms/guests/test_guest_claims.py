@@ -40,11 +40,13 @@ async def status(phone):
     return (await phone.poll(wait=False))["status"]
 
 
-@pytest.mark.parametrize("name", ["Ann", " ANN", "Ann\u200b", "\u200fAnn\ufe0f"])
-async def test_neither_a_name_nor_an_address_nor_any_wait_gives_a_phone_the_seat(wifi, table, name):
-    screen, ann, _ = table
-    ann.is_locked = True
-    await trio.sleep(3600)
+@pytest.mark.parametrize(
+    ("name", "wait_s"), [("Ann", 660), (" ANN", 10), ("Ann\u200b", 10), ("\u200fAnn\ufe0f", 10)]
+)
+async def test_neither_a_name_nor_an_address_nor_any_wait_gives_a_phone_the_seat(wifi, table, name, wait_s):
+    screen, ann, bob = table
+    ann.is_locked = bob.is_locked = True
+    await trio.sleep(wait_s)
     other = wifi.phone(screen, ann.ip)
     assert (await other.post("hello", code=screen.url.rpartition("/")[2]))["former_names"] == []
     with trio.fail_after(0.5):

@@ -16,10 +16,12 @@ from failover.rooms.host import seating
 from failover.rooms.host.guest_presence import ABSENT_S
 from tests.integration.rooms.support.phones import Parlor
 
-AWAY_S = Parlor.guest_away_s
+AWAY_S = 80
 
 
 class Roll(Parlor):
+    guest_away_s = AWAY_S
+
     @move
     def list_away(self, table, ctx):
         return [each.name for each in ctx.players if ctx.is_away(each)]
