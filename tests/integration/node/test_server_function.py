@@ -82,6 +82,7 @@ async def test_a_backlog_of_uncommitted_requests_does_not_depose_the_host() -> N
 
 
 async def test_every_host_method_raises_not_host_once_the_lease_has_expired() -> None:
+    """Covers raft-bug-105."""
     now = [0.0]
     kept: list[failover.Host] = []
     taken: list[failover.Request] = []
@@ -123,6 +124,8 @@ async def test_every_host_method_raises_not_host_once_the_lease_has_expired() ->
 
 
 async def test_a_failed_host_is_replaced_even_if_its_chosen_successor_is_unreachable() -> None:
+    """Covers raft-bug-103."""
+
     async def serve(host: failover.Host) -> None:
         async for request in host.requests():
             await request.propose()

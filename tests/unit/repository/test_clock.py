@@ -45,7 +45,10 @@ def readings(source: str) -> set[tuple[str, str]]:
 
 
 def test_no_timer_uses_the_wall_clock():
-    """Symptom: timers fire wildly on an NTP step (NuRaft#611, PySyncObj#99, vesoft-inc/nebula#2723)."""
+    """Symptom: timers fire wildly on an NTP step (NuRaft#611, PySyncObj#99, vesoft-inc/nebula#2723).
+
+    Covers raft-bug-92.
+    """
     users = {
         path.relative_to(LIBRARY).as_posix()
         for path in LIBRARY.rglob("*.py")
@@ -58,7 +61,10 @@ def test_no_timer_uses_the_wall_clock():
 
 @pytest.mark.skipif(sys.platform != "linux", reason="CLOCK_BOOTTIME is specific to Linux")
 def test_the_clock_includes_time_spent_suspended():
-    """A promise must expire while a laptop sleeps, but CLOCK_MONOTONIC stops during sleep."""
+    """A promise must expire while a laptop sleeps, but CLOCK_MONOTONIC stops during sleep.
+
+    Covers raft-bug-92.
+    """
     assert abs(system_clock() - time.clock_gettime(time.CLOCK_BOOTTIME)) < 1.0
 
 

@@ -193,7 +193,10 @@ def test_a_snapshot_far_ahead_resets_the_log(kept, samples):
 
 
 def test_a_local_snapshot_never_replaces_a_newer_one(kept, samples):
-    """A newer snapshot arrives while a local one is still being written (known-raft-bugs.md, row 84)."""
+    """A newer snapshot arrives while a local one is still being written (known-raft-bugs.md, row 84).
+
+    Covers raft-rule-100.
+    """
     storage = kept.storage
     storage.write(samples.append(1, 4))
     storage.save_snapshot(samples.meta(9, last_term=2), [b"newer"], replaces_log=True)
@@ -204,6 +207,7 @@ def test_a_local_snapshot_never_replaces_a_newer_one(kept, samples):
 
 
 def test_a_snapshot_that_cannot_be_finished_changes_nothing(kept, samples):
+    """Covers raft-bug-80."""
     storage = kept.storage
     storage.write(samples.append(1, 4))
     storage.save_snapshot(samples.meta(2), [b"old"], replaces_log=False)
@@ -221,6 +225,7 @@ def test_a_snapshot_that_cannot_be_finished_changes_nothing(kept, samples):
 
 
 def test_writes_continue_while_a_snapshot_is_saved_in_chunks(kept, samples):
+    """Covers raft-rule-106."""
     storage = kept.storage
     storage.write(samples.append(1, 2))
     writer = storage.snapshot_writer()
@@ -234,6 +239,7 @@ def test_writes_continue_while_a_snapshot_is_saved_in_chunks(kept, samples):
 
 
 def test_beginning_a_snapshot_abandons_the_one_before(kept, samples):
+    """Covers raft-rule-100."""
     storage = kept.storage
     storage.write(samples.append(1, 2))
     first = storage.snapshot_writer()

@@ -208,7 +208,10 @@ def test_damage_to_any_page_is_detected_or_harmless(path, whole, way):
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", long_after(6, range(12)))
 def test_a_flipped_bit_is_detected_or_harmless(path, whole, seed):
-    """Every bit is part of a checksummed value, part of SQLite's own structure, or unused."""
+    """Every bit is part of a checksummed value, part of SQLite's own structure, or unused.
+
+    Covers raft-bug-72.
+    """
     dice = random.Random(seed)
     content = path.read_bytes()
     found = 0

@@ -120,5 +120,8 @@ class AgainstDisk(RuleBasedStateMachine):
 
 @pytest.mark.slow
 def test_the_durable_index_matches_the_contents_of_the_disk():
-    """This holds even if entries are truncated and rewritten while writes are in flight."""
+    """This holds even if entries are truncated and rewritten while writes are in flight.
+
+    Covers raft-bug-67, raft-bug-68, raft-bug-69.
+    """
     run_state_machine_as_test(AgainstDisk, settings=settings(max_examples=examples(100), stateful_step_count=40))

@@ -38,7 +38,10 @@ def can_decide_apart(one: Membership, other: Membership) -> bool:
 
 @pytest.mark.parametrize(("old", "new", "shared"), SHAPES)
 def test_quorums_of_consecutive_memberships_intersect(old, new, shared):
-    """Raft, 6: checks old against joint, joint against new, and each against itself."""
+    """Raft, 6: checks old against joint, joint against new, and each against itself.
+
+    Covers raft-bug-2.
+    """
     before = Membership(people(range(old)))
     during = before.enter_joint(people(range(old - shared, old - shared + new)), ())
     after = during.leave_joint()
@@ -47,7 +50,10 @@ def test_quorums_of_consecutive_memberships_intersect(old, new, shared):
 
 
 def test_old_and_new_quorums_can_be_disjoint_without_a_joint_membership():
-    """Shows that the previous test can fail if the joint step is skipped (Raft, figure 10)."""
+    """Shows that the previous test can fail if the joint step is skipped (Raft, figure 10).
+
+    Covers raft-bug-29.
+    """
     three, five = Membership(people(range(3))), Membership(people(range(5)))
     assert can_decide_apart(three, five)
     assert not can_decide_apart(three, Membership(people(range(4)))), "one at a time is the other remedy"
@@ -68,7 +74,10 @@ voters = st.sets(st.integers(0, 9), min_size=1, max_size=5)
 
 @given(voters, voters, st.lists(st.integers(0, 20), min_size=10, max_size=10))
 def test_a_joint_quorum_value_is_reached_by_a_majority_of_both_voter_sets(old, new, values):
-    """The quorum value, an index or a time, is the largest one that a majority of each voter set has reached."""
+    """The quorum value, an index or a time, is the largest one that a majority of each voter set has reached.
+
+    Covers raft-bug-13.
+    """
     old_ids, new_ids = (frozenset(MemberId(bytes([n])) for n in numbers) for numbers in (old, new))
     during = Membership(old_ids).enter_joint(new_ids, ())
     by_member = {MemberId(bytes([n])): value for n, value in enumerate(values)}

@@ -128,5 +128,8 @@ class EveryMessage(RuleBasedStateMachine):
 
 @pytest.mark.slow
 def test_the_window_counts_exactly_the_appends_in_flight():
-    """Sends, responses, losses and snapshots occur in random order."""
+    """Sends, responses, losses and snapshots occur in random order.
+
+    Covers raft-bug-107, raft-bug-108.
+    """
     run_state_machine_as_test(EveryMessage, settings=settings(max_examples=examples(100), stateful_step_count=40))
