@@ -19,8 +19,8 @@ ONLY_LINK = (
 )
 TOO_MANY_OFFLINE = "Too many players are offline. If one more drops out, the game pauses."
 TWO_COMPUTERS = (
-    "With two computers, play continues if one game crashes, but pauses briefly if a computer loses power, "
-    "freezes or goes offline. A third player or a witness avoids that."
+    "Two computers play on if one game crashes, but pause briefly if one loses power, freezes or goes offline. "
+    "A third player or a witness avoids that."
 )
 TWO_UNPROTECTED = (
     "These two computers cannot confirm each other's crashes, so the game pauses if either drops out. A third "

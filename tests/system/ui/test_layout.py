@@ -16,7 +16,7 @@ from tests.unit.demo_game.support.scenes import NAMES
 
 pytestmark = pytest.mark.xdist_group("pages")  # one process, so that each size is drawn only once
 
-SIZES = ("960x540", *long("1920x800", "1280x720", "1920x1080", "1400x1050"))
+SIZES = ("960x540", "1280x720", *long("1920x800", "1920x1080", "1400x1050"))
 SLACK = 1.5
 """Tolerance for overflow and overlap, in page units."""
 
