@@ -53,7 +53,7 @@ def _site(folder: Path, name: str, laptops: Sequence[str]) -> str:
         text = re.sub(rf".*server {second}:.*\n", "", text)
     text = text.replace(first, laptops[0]).replace(second, laptops[-1])
     text = text.replace("party.example.org", name).replace("/etc/ssl", str(folder))
-    return re.sub(r"\blaptops\b", f"laptops-of-{name}", text)
+    return re.sub(r"\b(laptops|guests)\b", rf"\1-of-{name}", text)
 
 
 @contextmanager
