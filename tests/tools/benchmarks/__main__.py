@@ -76,8 +76,22 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "packed": packed.starts,
     "full-machines": full_machines.full_machines,
 }
-COMPARABLE = ("commit", "throughput", "request", "hand-over", "ten", "startup", "http")
-"""The benchmarks that use only the public API and can therefore run on a baseline revision."""
+COMPARABLE = (
+    "commit",
+    "throughput",
+    "request",
+    "rooms",
+    "guests",
+    "departures",
+    "survivor",
+    "hand-over",
+    "idle",
+    "ten",
+    "startup",
+    "newcomer",
+    "http",
+)
+"""The benchmarks that can run on a baseline revision. Some of them need release 0.3.0 or later."""
 
 
 @click.command()

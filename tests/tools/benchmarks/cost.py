@@ -34,7 +34,7 @@ def idle(bench: Bench) -> list[Row]:
     """Measure five idle members. CPU time comes from `getrusage`, and each transport counts its UDP payload."""
     bench.say(f"five idle members for {bench.sizes.idle_s:g} s")
     bare = floor.beats(4, HEARTBEAT_S, bench.sizes.idle_s)
-    with Cluster(5, None, counting=True) as cluster:
+    with Cluster(5, None, counting=True, root=bench.root) as cluster:
         time.sleep(1.0)
         host = cluster.host
         before = {member: member.ask("usage") for member in cluster.members}
@@ -150,7 +150,7 @@ class _Join:
 def _join(bench: Bench) -> _Join:
     size = BALLAST_COMMANDS * BALLAST_SIZE
     settings = f"[timing]\nsnapshot_bytes = {size}\nkept_entries = 0\n"
-    with bench.storages("SQLite") as folder, Cluster(3, folder, settings=settings) as cluster:
+    with bench.storages("SQLite") as folder, Cluster(3, folder, settings=settings, root=bench.root) as cluster:
         host = cluster.host
         without_state_s = statistics.median(cluster.opened_s[member] for member in cluster.members[1:])
         host.ask("ballast", count=BALLAST_COMMANDS, size=BALLAST_SIZE)

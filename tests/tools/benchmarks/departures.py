@@ -11,6 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 
 from tests.support.waiting import wait_for
 from tests.system.support.children import Child
@@ -46,7 +47,7 @@ WAYS: dict[str, tuple[Callable[[Child], float], float | None]] = {
 def departures(bench: Bench) -> list[Row]:
     """Measure every way in `WAYS`. The old host is restarted and votes again before the next departure."""
     rows = []
-    with bench.storages("SQLite") as folder, Cluster(3, folder, link=bench.link) as cluster:
+    with bench.storages("SQLite") as folder, Cluster(3, folder, link=bench.link, root=bench.root) as cluster:
         for way, (_, goal_ms) in WAYS.items():
             results = [_measure(cluster, way, number) for number in range(bench.sizes.departures)]
             gaps = [gap_s for gap_s, _ in results]
@@ -94,7 +95,10 @@ def survivors(bench: Bench) -> list[Row]:
     gaps: dict[int, list[float]] = {2: [], 3: []}
     with bench.storages("SQLite") as folder, ExitStack() as stack:
         assert folder is not None
-        parties = {size: stack.enter_context(Party(folder / str(size), None, bind="127.0.0.1")) for size in gaps}
+        launch = partial(Child, root=bench.root)
+        parties = {
+            size: stack.enter_context(Party(folder / str(size), None, launch, bind="127.0.0.1")) for size in gaps
+        }
         for size, party in parties.items():
             party.start_match(*("Ada", "Ben", "Cyn")[:size])
         for number in range(bench.sizes.kills):

@@ -15,7 +15,6 @@ from pathlib import Path
 
 import psutil
 
-from failover.rooms.guests.pages import BUILT_IN
 from tests.support.waiting import wait_for
 from tests.system.support.children import Child
 from tests.tools.benchmarks.bench import Bench
@@ -34,7 +33,7 @@ def guests(bench: Bench) -> list[Row]:
     bench.say(f"guests: {GUESTS} guests on {SCREENS} computers")
     with _screens(bench) as screens:
         alone = _cpu_percent(screens, bench.sizes.idle_s)
-        with _guests_of(screens[0]) as phones:
+        with _guests_of(bench, screens[0]) as phones:
             added = _cpu_percent(screens, bench.sizes.idle_s) - alone
             spreads = []
             for number in range(round(bench.sizes.paced_s / MOVE_EVERY_S)):
@@ -61,15 +60,17 @@ def _screens(bench: Bench) -> Iterator[list[Child]]:
         screens, ticket = [], ""
         for number in range(SCREENS):
             options = {"name": f"TV{number}", "folder": str(folder), "ticket": ticket, "bind": "127.0.0.1"}
-            screens.append(stack.enter_context(Child("tests.system.processes.programs.guest_screen", options)))
+            screen = Child("tests.system.processes.programs.guest_screen", options, root=bench.root)
+            screens.append(stack.enter_context(screen))
             ticket = screens[-1].ask("status")["ticket"]
         wait_for(lambda: all(each.ask("status")["failures_survived"] for each in screens))
         yield sorted(screens, key=lambda each: not each.ask("status")["is_host"])
 
 
 @contextmanager
-def _guests_of(screen: Child) -> Iterator[Child]:
-    options = {"client": str(BUILT_IN / "failover.js"), "url": screen.ask("status")["url"], "count": GUESTS}
+def _guests_of(bench: Bench, screen: Child) -> Iterator[Child]:
+    client = bench.root / "failover/rooms/guests/web/failover.js"
+    options = {"client": str(client), "url": screen.ask("status")["url"], "count": GUESTS}
     with Child("guests", options, python=("node", str(Path(__file__).with_suffix(".js")))) as phones:
         phones.ask("join")
         screen.ask("start")
@@ -88,7 +89,7 @@ def _cpu_percent(screens: list[Child], seconds: float) -> float:
 
 def _recovery_ms(bench: Bench, fault: signal.Signals, number: int) -> list[float]:
     """Return the time from the fault until each guest's next move is confirmed."""
-    with _screens(bench) as screens, _guests_of(screens[0]) as phones:
+    with _screens(bench) as screens, _guests_of(bench, screens[0]) as phones:
         time.sleep(SETTLE_S + number / bench.sizes.departures)  # vary the point between two heartbeats
         failed_at = screens[0].signal(fault)
         times = phones.ask("tap")["times"]

@@ -101,7 +101,10 @@ def rooms(bench: Bench) -> list[Row]:
 
 def _measure_history(bench: Bench) -> list[Row]:
     moves, rows = bench.sizes.room_moves, []
-    with bench.storages("sqlite") as folder, Child(MODULE, {"name": "Ada", "folder": str(folder)}) as player:
+    with (
+        bench.storages("sqlite") as folder,
+        Child(MODULE, {"name": "Ada", "folder": str(folder)}, root=bench.root) as player,
+    ):
         took = player.ask("history", seconds=500, moves=moves)
     for action in ("joining", "resuming"):
         short, long = took[action]
@@ -118,7 +121,7 @@ def _measure(bench: Bench, names: list[str], label: str) -> list[Row]:
     with bench.storages("sqlite") as folder, ExitStack() as stack:
         options: dict[str, Any] = {"folder": str(folder)}
         for name in names:
-            player = stack.enter_context(Child(MODULE, {"name": name, **options}))
+            player = stack.enter_context(Child(MODULE, {"name": name, **options}, root=bench.root))
             options = player.wait(0) | options
         for size, goal in GOALS_MS.items():
             for shape in SHAPES:
