@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Collection
 from dataclasses import dataclass
 from functools import partialmethod
 from pathlib import Path
@@ -93,6 +94,17 @@ class Observer:
             return next((r for r in self.reports() if (r.is_host, r.voters, r.failures_survived) == wanted), None)
 
         return wait_for(host, lambda: f"a host with {voters} voters: {self.reports()}")
+
+    def wait_for_pair(self, pids: Collection[int]) -> Report:
+        """Wait until two processes share a game, and each would continue alone. Return the host's report."""
+
+        def host() -> Report | None:
+            ready = [each for each in self.reports() if each.pid in pids and each.would_continue]
+            if [each.voters for each in ready] != [2, 2] or ready[0].generation != ready[1].generation:
+                return None
+            return next((each for each in ready if each.is_host), None)
+
+        return wait_for(host, lambda: f"a pair in {self.reports()}")
 
 
 def _is_running(pid: int) -> bool:

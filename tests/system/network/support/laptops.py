@@ -54,15 +54,7 @@ class Laptops(ExitStack):
         return program.expect(pattern, since)[0]
 
     def wait_for_pair(self, numbers=(0, 1)):
-        """Wait until two laptops share a game, and each would continue alone. Return the host's report."""
-        pids = [self.running[each].process.pid for each in numbers]
-
-        def host():
-            ready = [each for each in self._observer.reports() if each.pid in pids and each.would_continue]
-            is_pair = [each.voters for each in ready] == [2, 2] and ready[0].generation == ready[1].generation
-            return is_pair and next((each for each in ready if each.is_host), None)
-
-        return wait_for(host, lambda: f"a pair in {self._observer.reports()}")
+        return self._observer.wait_for_pair([self.running[each].process.pid for each in numbers])
 
     def play_rounds(self, lan, count):
         """Take one laptop away in each round. Return each fault with the seconds until the other's next move."""
