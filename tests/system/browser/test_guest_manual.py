@@ -24,7 +24,7 @@ def samples(page):
 
 
 FOR_GUESS, FOR_BIDS, SCREEN, SCRIPT = samples("docs/rooms/phones.md")
-(GUESS,) = samples("README.md")
+GUESS, _ = samples("README.md")
 BIDS, _, PLAY, _ = samples("docs/rooms/tutorial.md")
 
 

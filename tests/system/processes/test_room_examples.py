@@ -41,33 +41,35 @@ def terminals(monkeypatch, tmp_path):
         each.close()
 
 
+def find_secret(game: Terminals, number: int) -> str:
+    """Win a round of the README's game, and return the reply, which lists the winners."""
+    low, high = 1, 100
+    while True:
+        game.type(number, str(guess := (low + high) // 2))
+        answer = game.expect(number, "Higher|Lower|Correct.*")[0]
+        if answer.startswith("Correct"):
+            return answer
+        low, high = (guess + 1, high) if answer == "Higher" else (low, guess - 1)
+        assert low <= high
+
+
 def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, observer):
-    (program,) = blocks("README.md")
+    program, _ = blocks("README.md")
     game, names = terminals(program), ["Ada", "Ben", "Cyn"]
     code = game.gather(*names)
 
-    def find_secret(number: int) -> str:
-        low, high = 1, 100
-        while True:
-            game.type(number, str(guess := (low + high) // 2))
-            answer = game.expect(number, "Higher|Lower|Correct.*")[0]
-            if answer.startswith("Correct"):
-                return answer
-            low, high = (guess + 1, high) if answer == "Higher" else (low, guess - 1)
-            assert low <= high
-
-    assert find_secret(0).endswith(": Ada")
+    assert find_secret(game, 0).endswith(": Ada")
     host = observer.wait_for_host()
     survivor, _ = game.kill(host.pid)
-    assert find_secret(survivor).endswith(f": Ada, {names[survivor]}")
+    assert find_secret(game, survivor).endswith(f": Ada, {names[survivor]}")
     game.start(host.name, code)
-    assert find_secret(3).endswith(f": Ada, {names[survivor]}, {host.name}")
+    assert find_secret(game, 3).endswith(f": Ada, {names[survivor]}, {host.name}")
     game.running[3].stdin.close()
     assert game.running[3].wait(DEADLINE_S) == 0
 
 
 def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(terminals):
-    (program,) = blocks("README.md")
+    program, _ = blocks("README.md")
     prefixes = ("failover.http", "failover.rooms.guests", "segno")
     report = f"print([name for name in list(sys.modules) if name.startswith({prefixes})])"
     game = terminals(f"{program}        {report}\n")
@@ -343,6 +345,28 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     game.expect(6, late_join)
     take_turns(game, (1, 2, 4, 5), "scramble", 1, 40)
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
+
+
+@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2"])
+def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals, start_old, release):
+    readme = subprocess.check_output(["git", "show", f"{release}:README.md"], cwd=ROOT, encoding="utf-8")
+    game = terminals(re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1])
+    start_old(game, "Ada")
+    code = game.expect(0, r"Room code: (\S+)")[1]
+    assert find_secret(game, 0).endswith(": Ada")
+    start_old(game, "Ben", code)
+    assert find_secret(game, 1).endswith(": Ada, Ben")
+    for number in (1, 0):
+        game.running[number].stdin.close()
+        assert game.running[number].wait(DEADLINE_S) == 0
+
+    game.start("Ada", code)
+    new_code = game.expect(2, r"Room code: (\S+)")[1]
+    start_old(game, "Ben", code)
+    game.start("Cyn", new_code)
+    assert find_secret(game, 2).endswith(": Ada, Ben, Ada")
+    assert find_secret(game, 3).endswith(": Ada, Ben, Ada, Ben")
+    assert find_secret(game, 4).endswith(": Ada, Ben, Ada, Ben, Cyn")
 
 
 CARDS = """

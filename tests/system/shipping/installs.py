@@ -1,10 +1,11 @@
-"""Installs the project from each kind of source, outside the checkout, and runs two games from there."""
+"""Installs the project from each kind of source, outside the checkout, and runs the games from there."""
 
 from __future__ import annotations
 
 import json
 import os
 import re
+import shutil
 import subprocess
 import venv
 from pathlib import Path
@@ -16,6 +17,13 @@ from urllib.request import urlopen
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.tools.lowest import PIP_INSTALL, SHOWCASE
+
+GAME_TESTS = (
+    "tests/system/ui/test_party.py::test_two_phones_and_a_bot_play_a_round_across_a_crash_of_the_screen",
+    "tests/system/processes/test_bumpers.py",
+)
+# The whole `test` extra would hide a dependency that the project fails to declare.
+GAME_TEST_REQUIREMENTS = ("pytest", "pytest-trio", "pytest-timeout", "hypothesis", "pygame-ce")
 
 
 def check_all() -> None:
@@ -33,11 +41,22 @@ def check_all() -> None:
             programs = _environment(folder / name, f"failover[game] @ {url}")
             _run(programs / "demo-game", *SHOWCASE[1:], cwd=folder)
             _play_as_a_guest(programs / "python", folder / name)
+            _play_in_windows(programs / "python", folder / f"{name}-tests")
+
+
+def _play_in_windows(python: Path, folder: Path) -> None:
+    """Play the party game and Bumpers, from a copy of the tests that has no source tree beside it."""
+    for name in ("tests", "docs/examples"):
+        shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
+    for name in ("pyproject.toml", "README.md"):
+        shutil.copy(ROOT / name, folder)
+    _run(python, "-m", *PIP_INSTALL, *GAME_TEST_REQUIREMENTS, cwd=folder)
+    _run(python, "-m", "pytest", *GAME_TESTS, cwd=folder)
 
 
 def _play_as_a_guest(python: Path, folder: Path) -> None:
     """Run the README's game with guests, download its page, and make a move as a phone would."""
-    (source,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    source, _ = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
     (folder / "guess.py").write_text(source.replace("    min_players,", "    guests = True\n    min_players,"))
     environment = _without_checkout() | {"FAILOVER_ROOMS": str(folder / "rooms")}
     pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}

@@ -80,7 +80,7 @@ def test_packed_hexhold_runs_the_showcase(hexhold, tmp_path):
 
 
 def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(tmp_path):
-    (source,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    source, _ = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
     greeting = "import pathlib\nprint((pathlib.Path(__file__).parent / 'art' / 'title.txt').read_text())\n"
     source = source.replace("    min_players,", "    guests, guest_page = True, 'page'\n    min_players,")
     (tmp_path / "guess.py").write_text(greeting + source + FETCH_GUEST_FILES, encoding="utf-8")
