@@ -65,6 +65,8 @@ class GatewayServer:
         self._printed = ""
         self._has_ipv6_address = trio.Event()
         self._ipv6_problem = ""
+        self._addresses: tuple[str, ...] = ()
+        self._last_reachable_ips: list[str] = []
 
     async def run(self, member: Member[RoomView], link: Link) -> None:
         """Serve guests from when the member has caught up until it stops."""
@@ -79,11 +81,13 @@ class GatewayServer:
         )
         async with trio.open_nursery() as nursery:
             port = await nursery.start(self._serve_http, member, link, gateway)
+            self._addresses = self._update_url(link.guest_url, port)
+            nursery.start_soon(self._watch_addresses, link, port)
             nursery.start_soon(_report_guests, member, gateway)
             nursery.start_soon(Approvals(member, link).run, listen, self._print_line)
             nursery.start_soon(self._print_url, link.guest_url)
             with suppress(Closed, OutcomeUnknown):
-                await self._announce(member, link, port)
+                await self._announce(member, link)
             nursery.cancel_scope.cancel()
 
     def _on_bug(self, name: str, error: BaseException) -> None:
@@ -129,15 +133,27 @@ class GatewayServer:
         else:
             await _serve(limiter, listeners)
 
-    async def _announce(self, member: Member[RoomView], link: Link, port: int) -> NoReturn:
+    async def _watch_addresses(self, link: Link, port: int) -> NoReturn:
+        """Follow changes of network. This has its own task, because an announcement blocks during a pause."""
         while True:
+            await trio.sleep(ADDRESS_POLL_S)
             addresses = self._update_url(link.guest_url, port)
+            if addresses != self._addresses:
+                self._addresses = addresses
+                link.notifier.notify()
+
+    async def _announce(self, member: Member[RoomView], link: Link) -> NoReturn:
+        def is_outdated() -> bool:
+            return addresses != self._addresses or not member.state.room.guest_code
+
+        while True:
+            addresses = self._addresses
             if member.state.room.gateways.get(member.id) != addresses or not member.state.room.guest_code:
                 await send_command(member, AnnounceGateway(addresses, *self._new_id_and_code()))
                 link.notifier.notify()
                 await trio.sleep(RETRY_S)
             with trio.move_on_after(ADDRESS_POLL_S):
-                await link.notifier.wait_until(lambda: not member.state.room.guest_code)
+                await link.notifier.wait_until(is_outdated)
 
     def _update_url(self, url: GuestUrl, port: int) -> tuple[str, ...]:
         """Set the address for the QR code, and return this member's entry for `RoomState.gateways`."""
@@ -149,7 +165,11 @@ class GatewayServer:
             if ":" in ips[0]:
                 self._has_ipv6_address.set()
                 problem = self._ipv6_problem or problem
-        addresses = [join_address(ip, port) for ip in ips]
+        if not problem:
+            self._last_reachable_ips = ips
+        # An announcement that is made offline arrives once the Wi-Fi is back, usually with the former address.
+        # A phone that dropped that address could not switch to this computer.
+        addresses = [join_address(ip, port) for ip in (*ips, *self._last_reachable_ips)]
         if self._options.url is None:
             url.on_listening(origin_of(addresses[0]), problem)
         else:

@@ -131,3 +131,42 @@ async def test_the_screen_says_why_there_is_no_address_until_the_network_is_back
     await trio.sleep(5)
     assert (screen.room.url_problem, screen.room.url.split("/")[2]) == ("", "[2001:db8::2]:8350")
     assert ("::0", 8350) in wifi.listeners
+
+
+async def open_two_screens(wifi, monkeypatch):
+    """Return two screens, and the list of the second one's IP addresses, which the test can change."""
+    ips = ["10.0.0.2"]
+    monkeypatch.setattr(server, "lan_ips", ips.copy)
+    monkeypatch.setattr(server, "lan_problem", lambda ip: "" if ip.startswith("10.") else "No Wi-Fi.")
+    first = await wifi.screen("TV1")
+    second = await wifi.screen("TV2", first.room.ticket, guest_bind="::")
+    await trio.sleep(3)  # the members become voters
+    return first, second, ips
+
+
+@pytest.mark.parametrize("offline_ip", ["127.0.0.1", "169.254.0.7"])
+async def test_phones_keep_a_laptops_address_until_it_has_another_that_works(wifi, monkeypatch, offline_ip):
+    first, _, ips = await open_two_screens(wifi, monkeypatch)
+    ann = await wifi.guest(first, "Ann")
+    ips[0] = offline_ip
+    await trio.sleep(5)
+    assert "10.0.0.2:8350" in (await ann.look())["members"]
+    ips[0] = "10.0.0.9"
+    await trio.sleep(5)
+    assert (await ann.look())["members"] == ["10.0.0.1:8350", "10.0.0.9:8350"]
+
+
+async def test_a_new_address_is_shown_during_a_pause_and_announced_as_soon_as_it_ends(wifi, monkeypatch):
+    first, second, ips = await open_two_screens(wifi, monkeypatch)
+    ann = await wifi.guest(first, "Ann")
+    first.turn_wifi_off()
+    for ip in ("127.0.0.1", "10.0.0.9"):
+        ips[0] = ip
+        await trio.sleep(5)
+        assert second.room.url.startswith(f"http://{ip}:")
+    assert second.room.url_problem == ""
+
+    first.turn_wifi_on()
+    await second.until(lambda room: not room.is_paused)
+    await trio.sleep(1)
+    assert "10.0.0.9:8350" in (await ann.look())["members"]
