@@ -186,6 +186,7 @@ def write_summary(path: Path, summary: Summary) -> None:
     """Replace a room's summary. A failure is only logged, because the game can continue without the summary."""
     temporary = path.with_suffix(".tmp")
     try:
+        temporary.touch(0o600)  # anyone who can read the code can join
         with temporary.open("w", encoding="utf-8") as file:
             json.dump(vars(summary) | {"keys": sorted(summary.keys)}, file)
             file.flush()

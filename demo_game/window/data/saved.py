@@ -104,6 +104,7 @@ class Saved:
         beside = self.folder / f"{name}.{secrets.token_hex(4)}"
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
+            beside.touch(0o600)  # the settings can hold a relay's access key
             beside.write_text(json.dumps(content, ensure_ascii=False, indent=1), encoding="utf-8")
             replace_file(beside, self.folder / name)
         except OSError:

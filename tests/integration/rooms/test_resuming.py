@@ -319,3 +319,11 @@ async def test_an_expired_room_is_not_listed_but_its_code_still_reopens_it(party
     assert list(listed()) == ["Ada"]
     await resume(party, code, laptops)
     assert listed().keys() == set(TWO)
+
+
+@pytest.mark.skipif(os.name == "nt", reason="Windows has no file modes")
+async def test_other_users_can_read_no_file_of_a_saved_room(party):
+    await party.match(names=TWO)
+    files = list(listed()["Ada"].path.parent.iterdir())
+    assert {".db", ".json"} <= {each.suffix for each in files}
+    assert [each.name for each in files if each.stat().st_mode & 0o077] == []

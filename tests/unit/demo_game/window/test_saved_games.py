@@ -128,3 +128,9 @@ def test_loading_screen_names_the_missing_players_and_offers_to_continue_alone(d
     desk.press("alone")
     desk.press("continue")
     assert continued
+
+
+@pytest.mark.skipif(os.name == "nt", reason="Windows has no file modes")
+def test_other_users_cannot_read_the_relay_key(tmp_path):
+    Saved(tmp_path).write("settings.json", {"relay_key": "secret"})
+    assert (tmp_path / "settings.json").stat().st_mode & 0o077 == 0
