@@ -12,6 +12,7 @@ import trio
 
 import failover
 from failover import Member, Superseded
+from failover.logs import player_logger
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms.game import has_guests
 from failover.rooms.player.link import Link
@@ -62,6 +63,12 @@ _CLOSING_REASONS = {
 @asynccontextmanager
 async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
     """Open a room, keep it running during the `async with` block, and then close it."""
+    settings = options.network.get("settings")
+    if isinstance(settings, failover.Settings) and settings.confirm_identity:
+        player_logger().warning(
+            "rooms do not support Settings.confirm_identity: no computer can join while this one is the host; "
+            "turn it off"
+        )
     async with open_unwrapping_nursery() as nursery:
         session = Session(options, nursery)
         try:

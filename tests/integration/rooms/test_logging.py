@@ -42,6 +42,12 @@ async def test_a_kick_a_pause_a_split_and_a_rejoin_log_no_warning(party, caplog,
     assert ("generation" in caplog.text) == (level == logging.INFO)
 
 
+async def test_a_setting_that_keeps_every_joiner_out_is_reported(party, caplog):
+    await party.open(Diary, "Ada", settings=failover.Settings(confirm_identity=True))
+    (warning,) = warnings(caplog)
+    assert "confirm_identity" in warning
+
+
 async def test_the_program_around_a_room_keeps_its_warnings(party, caplog):
     surroundings = virtual_surroundings(open_lan_sockets=party.lan.open)
     async with open_room(Diary, transport=party.air.transport(), surroundings=surroundings):
