@@ -36,5 +36,6 @@ class LoopLog:
             self._slow.add(name)
             self._warn(
                 f"the host fell behind and skipped some calls of {self._schema.qualified(name)}; if the game "
-                "stays slow, lower the rate, speed up the method, or change less of the state (logged only once)"
+                "stays slow, lower the rate, speed up the method, or change less of the state "
+                "(not logged again until the next host migration)"
             )
