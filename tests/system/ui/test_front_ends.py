@@ -14,7 +14,8 @@ from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.processes.support.hexhold_terminal import Terminal
 
-pytestmark = pytest.mark.usefixtures("blank_windows", "relaxed_timing")
+# If `InWindow` were the first to request the shared display, that would be killed as this test's leftover process.
+pytestmark = pytest.mark.usefixtures("display", "blank_windows", "relaxed_timing")
 
 
 class InWindow:
