@@ -102,8 +102,9 @@ class Windows:
             "WINEPREFIX": str(self._prefix),
             "WINEPATH": ";".join(map(windows_path, search_path)),
             "WINEDEBUG": "-all",
-            # No .NET, no browser, no desktop entries, and no debugger that waits after a crash.
-            "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe,winedbg.exe=",
+            # No .NET, no browser, no desktop entries, and no debugger that waits after a crash. NumPy needs
+            # Microsoft's C runtime, which comes with this Python, because that of Wine 8 lacks `crealf`.
+            "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe,winedbg.exe=;ucrtbase=native,builtin",
             "LC_ALL": "C.UTF-8",  # for file names; the ANSI code page is then 1252
         }
 
