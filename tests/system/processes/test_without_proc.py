@@ -22,4 +22,6 @@ def test_the_portable_tests_pass_with_proc_hidden(require, monkeypatch, pattern)
     portable = sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("test_*.py"))
     files = [path for path in portable if re.search(pattern, path.read_bytes())]
     quick = ("-m", "not long", "--hypothesis-profile=quick", "-p", "no:cacheprovider")
+    # mypy's Linux build needs /proc to count the processors.
+    quick += ("--deselect", "tests/unit/api/test_typing.py::test_mypy_")
     subprocess.run([*HIDE_PROC, sys.executable, "-m", "pytest", *quick, *files], cwd=ROOT, check=True)

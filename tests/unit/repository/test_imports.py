@@ -21,6 +21,8 @@ def test_every_module_can_be_imported_with_what_pip_installs(tmp_path):
     files = [path for top in ("failover", "demo_game") for path in (ROOT / top).rglob("*.py")]
     names = {path.relative_to(ROOT).with_suffix("").as_posix().replace("/", ".") for path in files}
     modules = sorted(name.removesuffix(".__init__") for name in names if not name.endswith(".__main__"))
+    if sys.platform != "linux":
+        modules.remove("failover.node.hosting.logind")  # only Linux loads it, and installs its dependency
     command = [sys.executable, "-c", IMPORT_ALL, *modules]
     # Not a pipe: under Wine, importing pyglet starts a desktop process that would hold it open.
     with (tmp_path / "errors").open("wb") as errors:
