@@ -53,7 +53,7 @@ class Cluster:
         self.opened_s: dict[Child, float] = {}
         """The seconds that `open_member` took for each member. For a joiner, this includes receiving the state."""
         self._folder, self._worker, self._root = folder, worker, root
-        self._options = options if root == ROOT else options | {"baseline": True}
+        self._options = options
         self._places = places or repeat({"prefix": (), "bind": "127.0.0.1"})
         self._storages: dict[Child, str | None] = {}
         self._names = count(1)

@@ -144,8 +144,8 @@ class Worker:
         return answer
 
     def commitment(self) -> str | None:
-        """Return the host's exit commitment, or None on a baseline revision, whose private fields may differ."""
-        if self.options.get("baseline"):
+        """Return the host's exit commitment, or None on a baseline whose private fields differ."""
+        if getattr(failover, "__version__", "0.1.0").startswith(("0.1.", "0.2.")):
             return None
         from tests.support.instrumentation import known_commitment
 
