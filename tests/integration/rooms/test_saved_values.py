@@ -13,6 +13,7 @@ from failover.rooms.rules.schema import schema_of
 from failover.rooms.session.saved_check import check_saved
 from tests.support.paths import RELEASED_DATA
 from tests.unit.api.programs.make_guest_rooms import DELAY_S, TOKEN, TURNS, Attack, Heal, cards_game
+from tests.unit.api.programs.make_loop_rooms import LAP_TICKS, Laps, Runner, Sprinter
 
 Cards = cards_game()
 ORDERED = {"_type": "Heal", "points": 9}
@@ -22,8 +23,8 @@ released_rooms = pytest.mark.parametrize(
 )
 
 
-def install(folder):
-    path = saved.new_path(Cards)
+def install(folder, game=Cards):
+    path = saved.new_path(game)
     for suffix in (".db", ".json"):
         shutil.copyfile(folder / f"room{suffix}", path.with_suffix(suffix))
 
@@ -148,3 +149,20 @@ async def test_a_class_that_takes_the_place_of_another_does_not_get_its_values(w
 async def test_a_type_that_changes_only_in_a_timer_is_matched_by_name(wifi):
     await save_with_names(wifi)
     await check_whole(wifi, cards_game(deliver=cards_game(Heal | Attack).deliver))
+
+
+@pytest.mark.parametrize(
+    "folder", sorted(RELEASED_DATA.glob("loop-*/*")), ids=lambda path: f"{path.parent.name}-{path.name}"
+)
+async def test_a_released_room_keeps_its_objects_and_its_stopped_loop(party, folder):
+    install(folder, Laps)
+    ada = await party.open(Laps, "Ada", saved_rooms(Laps)[0])
+    await trio.sleep(5)
+    ada.room.poll()
+    track = ada.room.view
+    assert [(type(each), each.position) for each in track.runners] == [(Runner, 0), (Sprinter, LAP_TICKS)]
+    assert track.leader is track.runners[1]
+    assert track.leader.track is track
+
+    await ada.room.send(Laps.next_lap)
+    await ada.until(lambda room: room.view.leader.position == 2 * LAP_TICKS)

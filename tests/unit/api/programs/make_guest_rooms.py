@@ -106,13 +106,22 @@ def write(folder: Path, timing: failover.Timing) -> None:
         for _ in range(TURNS):
             room.send(game.wait).result()
         time.sleep(1)  # the snapshot is written in the background
+    copy_saved_room(game, folder)
+
+
+def copy_saved_room(game, folder: Path) -> None:
     (saved,) = saved_rooms(game)
     folder.mkdir(parents=True)
     for suffix in (".db", ".json"):
         shutil.copyfile(saved.path.with_suffix(suffix), folder / f"room{suffix}")
 
 
-if __name__ == "__main__":
+def write_both(folder: Path, write) -> None:
+    """Write one room without a snapshot, and one with."""
     with mock.patch.dict(failover.SqliteStorage.__init__.__kwdefaults__, machine=lambda: None):  # any computer
-        write(Path(sys.argv[1], "log"), failover.Timing())
-        write(Path(sys.argv[1], "snapshot"), failover.Timing(snapshot_entries=50, kept_entries=5))
+        write(folder / "log", failover.Timing())
+        write(folder / "snapshot", failover.Timing(snapshot_entries=50, kept_entries=5))
+
+
+if __name__ == "__main__":
+    write_both(Path(sys.argv[1]), write)
