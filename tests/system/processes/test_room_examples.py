@@ -315,8 +315,9 @@ def start_old(tmp_path, monkeypatch, release, require):
     [
         ("b3402e4a", "Refused: .*older failover library than this room. You must update."),
         ("454c94c2", "Room code"),
+        ("a41e69a5", "Room code"),
     ],
-    ids=["0.2.0", "0.3.0"],
+    ids=["0.2.0", "0.3.0", "0.4.0"],
 )
 def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old, late_join):
     game = terminals(TALLY)
@@ -347,7 +348,7 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
 
 
-@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2"])
+@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", "a41e69a5"])
 def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals, start_old, release):
     readme = subprocess.check_output(["git", "show", f"{release}:README.md"], cwd=ROOT, encoding="utf-8")
     game = terminals(re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1])
