@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import compileall
 import sys
 import tempfile
 import time
@@ -12,6 +13,7 @@ from pathlib import Path
 import click
 from rich.console import Console
 
+from tests.support.paths import ROOT
 from tests.system.support.children import ChildFailed
 from tests.tools.benchmarks import (
     changes,
@@ -148,6 +150,8 @@ def main(
     sizes = replace(sizes, kills=kills or sizes.kills, grown_commits=commits or sizes.grown_commits)
     sizes = replace(sizes, departures=kills or sizes.departures)
     rows: list[Row] = []
+    # Like the baseline, the working tree must start from bytecode, even if PYTHONDONTWRITEBYTECODE is set.
+    compileall.compile_dir(ROOT / "failover", quiet=1)
     began, failed = time.monotonic(), False
     with tempfile.TemporaryDirectory(dir=folder, prefix="benchmarks-") as place:
         bench = Bench(sizes, Path(place), errors.log, with_rival=not no_rival, link=link)
@@ -155,17 +159,17 @@ def main(
             console.print(profiling.profile(bench), markup=False, highlight=False)
             return
         old_root = comparison.extract(baseline, Path(place, "baseline")) if baseline else None
-        for _ in range(repeat):
+        for repetition in range(repeat):
             bench.references.clear()
             for name, measure in BENCHMARKS.items():
                 if names and name not in names:
                     continue
                 try:
-                    measured = measure(bench)
                     if old_root is not None and name in COMPARABLE:
                         old = replace(bench, root=old_root, say=lambda text: errors.log(f"{baseline}: {text}"))
-                        measured = comparison.with_baseline(measured, measure(old))
-                    rows += measured
+                        rows += comparison.measure_both(measure, bench, old, repetition)
+                    else:
+                        rows += measure(bench)
                 except ChildFailed as error:
                     failed = True
                     errors.print(f"{name} failed: {error}", style="red", markup=False)

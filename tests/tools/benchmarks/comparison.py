@@ -8,13 +8,14 @@ import statistics
 import subprocess
 import zipfile
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from pathlib import Path
 
 import click
 
 from tests.support.paths import ROOT
+from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.report import Row
 
 
@@ -34,9 +35,21 @@ def extract(revision: str, root: Path) -> Path:
     return root
 
 
-def with_baseline(rows: Sequence[Row], baseline: Sequence[Row]) -> list[Row]:
-    """Add the values that the same benchmark measured on the baseline revision."""
-    return [replace(row, baseline=old.value) for row, old in zip(rows, baseline, strict=True)]
+def measure_both(
+    measure: Callable[[Bench], list[Row]], current: Bench, baseline: Bench, repetition: int
+) -> list[Row]:
+    """Run a benchmark on both libraries, and return the current one's rows with the baseline's values added.
+
+    The order alternates between repetitions, because only the first run directly follows other work, such as
+    measuring the floors.
+    """
+    if repetition % 2 == 0:
+        rows = measure(current)
+        old_rows = measure(baseline)
+    else:
+        old_rows = measure(baseline)
+        rows = measure(current)
+    return [replace(row, baseline=old.value) for row, old in zip(rows, old_rows, strict=True)]
 
 
 def medians(rows: Iterable[Row]) -> list[Row]:
