@@ -30,7 +30,6 @@ PHASE_TITLES = {
     "apply": "first request",
 }
 COLOURS = {"the host": "#2f7f6f", "a follower": "#7b5ea7"}
-GOALS_MS = {"p50": 30, "p99": 130, "worst": 300}
 
 Rows = dict[str, dict[str, Any]]
 
@@ -46,8 +45,6 @@ def failovers(rows: Rows) -> plt.Figure:
             places = range(1, len(columns) + 1)
             plot.bar(places, heights, 1.0, below, color=PHASE_COLOURS[phase], label=PHASE_TITLES[phase])
             below = [low + height for low, height in zip(below, heights, strict=True)]
-        plot.axhline(GOALS_MS["p50"], color="#444", linewidth=0.8, linestyle="--")
-        plot.text(1, GOALS_MS["p50"] + 0.5, "goal for the median", fontsize=8, color="#444")
         plot.set_title(f"{storage}, {len(columns)} failovers", fontsize=10)
         plot.set_xlabel("failovers, sorted by duration")
         plot.margins(x=0)
