@@ -23,7 +23,6 @@ from failover import Settings, Timing, UsageError
 from failover.rooms import EventsMissed, Game, GameEvent, InvalidMove, PlayerChanged, Room, lobby_move, move, timer
 from failover.rooms.host.proposer import Proposer
 from failover.rooms.host.referee import Referee
-from failover.rooms.machine import RoomMachine
 from failover.rooms.player.link import Link
 from failover.rooms.player.outbox import Outbox
 from failover.rooms.protocol.changes import NOT_APPLIED
@@ -31,6 +30,7 @@ from failover.rooms.protocol.commands import BATCH_MAX, Batch, Enter, Move, Tick
 from failover.rooms.rules.calls import GameCaller
 from failover.rooms.rules.context import CallContext
 from failover.testing import Violation, simulate
+from failover.testing.simulation.rooms.ledger import AuditedMachine
 from tests.support.paths import ROOT
 from tests.unit.rooms.support.games import Diary
 
@@ -138,7 +138,7 @@ class Audit:
         self.totals = Counter()
         self.reset()
         for kind, name, wrapper in (
-            (RoomMachine, "apply", self._apply),
+            (AuditedMachine, "apply", self._apply),  # a plain `RoomMachine` also previews uncommitted entries
             (Proposer, "_append", self._append),
             (Referee, "run", self._run),
             (GameCaller, "call", self._call),
@@ -157,7 +157,8 @@ class Audit:
     def _apply(self, original, machine, command, context):
         reply = original(machine, command, context)
         if reply != NOT_APPLIED:
-            self.applied[context.index] = context.epoch, context.sender, command
+            entry = context.epoch, context.sender, command
+            assert self.applied.setdefault(context.index, entry) == entry, "an applied entry was replaced"
         return reply
 
     def _append(self, original, proposer, commands, request):
@@ -275,6 +276,7 @@ LONG_CASES = [
     [
         *itertools.product([eights, quiz], [range(4)]),
         (chaos, range(2)),
+        (quiz, range(15, 16)),  # a member previews an entry that is never committed
         *(pytest.param(*case, marks=pytest.mark.long) for case in LONG_CASES),
     ],
     ids=lambda value: getattr(value, "__name__", str(value)),
