@@ -52,10 +52,13 @@ def simulate_outages(seed):
     members = 3 if seed % 4 == 3 else 2
     options = {"play": play, "check": check, "faults": faults, "members": members, "trace": lines.append}
     report = simulate(Impatient, splits=True, seeds=[seed], seconds=40, **options)
+    if not report.matches:  # every player quit in the lobby, so this run proves nothing
+        return 0
     return max(0, report.counts["GenerationBegan"] - sum("calls continue_alone" in line for line in lines))
 
 
 @pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
+@pytest.mark.filterwarnings("ignore:no match started")
 def test_computers_that_continue_by_themselves_lose_and_repeat_no_move(seeds):
     assert sum(map(simulate_outages, seeds)) > 0
 
