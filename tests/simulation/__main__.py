@@ -67,8 +67,9 @@ def parse() -> argparse.Namespace:
     parser.add_argument(
         "--level",
         choices=[*LEVELS, "all"],
-        help="what to simulate: the Raft core alone, the full stack, or the full stack with survivor_continues "
-        "or continue_alone; 'all' alternates between them (default: all, or core with --seed)",
+        help="what to simulate: the Raft core alone, the full stack, the full stack with survivor_continues "
+        "or continue_alone, or whole evenings in rooms; 'all' alternates between them "
+        "(default: all, or core with --seed)",
     )
     parser.add_argument("--jobs", type=int, default=1, help="number of worker processes (default: 1)")
     parser.add_argument("--shrink", action="store_true", help="reduce each failing run to a smaller one")

@@ -1,7 +1,7 @@
 """A common interface to the two simulators: "core" runs bare Raft cores, and "stack" runs complete members.
 
 "survivor" is the full stack with `survivor_continues`, in short runs of small clusters that crash often. In
-"forks", the players also continue alone and rejoin.
+"forks", the players also continue alone and rejoin. "evenings" runs whole rooms, whose players come and go.
 
 A `Variation` reduces the run that a seed generates: it can shorten the fault phase, disable faults, or start with
 fewer members. Every variation can be expressed as command-line options, so every run can be replayed.
@@ -23,6 +23,7 @@ from tests.simulation.support import forks
 from tests.simulation.support.core.plan import FAULT_WEIGHTS, Plan
 from tests.simulation.support.core.simulation import Faults as CoreFaults
 from tests.simulation.support.core.trial import FAULT_PHASE_S, Trial
+from tests.simulation.support.evenings import trial as evenings
 
 CALM = ("loss", "double", "late", "disk", "clocks")
 """Background faults of the network, disks and clocks that `--calm` can disable."""
@@ -76,6 +77,8 @@ class Level:
     make: Callable[[int, Variation, Trace | None], Runnable]
     members: Callable[[int], int]
     """Returns the initial number of members for a seed."""
+    lines_shown: int = 15
+    """How many lines of the trace are printed with a failure."""
 
 
 def core_plan(seed: int, variation: Variation) -> Plan:
@@ -167,6 +170,13 @@ def fork_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable
     )
 
 
+def evening_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
+    seconds = variation.seconds or evenings.FAULT_PHASE_S
+    return evenings.EveningTrial(
+        seed, seconds=seconds, members=variation.members, without=variation.without, trace=trace
+    )
+
+
 LEVELS = {
     "core": Level(
         "core",
@@ -220,5 +230,19 @@ LEVELS = {
         60,
         fork_trial,
         forks.member_count,
+    ),
+    "evenings": Level(
+        "evenings",
+        evenings.FAULT_PHASE_S,
+        tuple(evenings.WEIGHTS),
+        (
+            *evenings.WEIGHTS, "countdown", "screen", "Split", "Rejoined", "joined after a fork", "disk full",
+            "kicked while away", "kicked after a fork", "archived after a kick", "entered in the old seat",
+            "entered as a newcomer", "guest's move confirmed",
+        ),
+        150,
+        evening_trial,
+        evenings.friend_count,
+        lines_shown=150,
     ),
 }  # fmt: skip

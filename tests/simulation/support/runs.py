@@ -14,8 +14,6 @@ from failover.testing.simulation.simulated_disk import ProcessDied
 from failover.testing.simulation.trial import TrialResult
 from tests.simulation.support.levels import LEVELS, Level, Variation
 
-LAST_LINES = 15
-
 
 @dataclass(frozen=True)
 class Failure:
@@ -70,7 +68,7 @@ def run_seed(level: str, seed: int, variation: Variation) -> Run:
 
 def last_lines(level: str, seed: int, variation: Variation) -> list[str]:
     """Replay a seed and return the last lines of its trace."""
-    lines: deque[str] = deque(maxlen=LAST_LINES)
+    lines: deque[str] = deque(maxlen=LEVELS[level].lines_shown)
     with suppress(Exception, ProcessDied):
         LEVELS[level].make(seed, variation, lines.append).run()
     return list(lines)
@@ -87,7 +85,7 @@ class Mixture:
     given_s: Counter[str] = field(default_factory=Counter)
     given: Counter[str] = field(default_factory=Counter)
     mean_s: dict[str, float] = field(
-        default_factory=lambda: {"core": 0.3, "stack": 1.0, "survivor": 1.0, "forks": 2.0}
+        default_factory=lambda: {"core": 0.3, "stack": 1.0, "survivor": 1.0, "forks": 2.0, "evenings": 2.0}
     )
     """Moving average of the wall-clock time of one run, by level."""
 

@@ -207,6 +207,10 @@ class RoomProcess(MemberProcess, Runtime):
     # --- `Runtime` ---
 
     def storage_at(self, path: Path) -> Storage:
+        """See `Runtime.storage_at`."""
+        return self.mount_storage(path)
+
+    def mount_storage(self, path: Path) -> Storage:
         """Mount the simulated disk that a storage file stands for."""
         if not self.is_alive:
             raise ProcessDied
@@ -220,7 +224,7 @@ class RoomProcess(MemberProcess, Runtime):
     @asynccontextmanager
     async def open_member(self, schema: Schema, path: Path, /, **options: Any) -> AsyncIterator[Member[RoomView]]:
         """Open a member that the simulation observes."""
-        storage = self.storage_at(path)
+        storage = self.mount_storage(path)
         if self.node is not None:  # to the checkers, a reopened member is a new process
             self.computer.watcher.ends(self)
             self.computer.lives += 1

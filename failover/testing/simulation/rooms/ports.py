@@ -89,6 +89,10 @@ class SimulatedGatewayServer(GatewayServer):
         self._process = process
         self._fail_run = on_bug
 
+    @property
+    def _is_online(self) -> bool:
+        return self._process.socket.computer not in self._process.world.network.offline
+
     def _on_bug(self, name: str, error: BaseException) -> None:
         self._fail_run(f"sending {name} to a guest", error)
 
@@ -99,7 +103,7 @@ class SimulatedGatewayServer(GatewayServer):
         is_open = True
 
         def accept(request: ApiRequest) -> None:
-            if is_open:  # a frozen process receives the request later
+            if is_open and self._is_online:  # a frozen process receives the request later
                 nursery.start_soon(self._respond, gateway, request)
 
         async with trio.open_nursery() as nursery:
@@ -116,7 +120,7 @@ class SimulatedGatewayServer(GatewayServer):
         request = Request("POST", f"/api/{sent.path}".encode(), headers, json.dumps(sent.body).encode())
         request.client = cast(ClientStream, SimpleNamespace(address=sent.ip))
         response = await gateway.respond(request)
-        if self._process.is_alive:
+        if self._process.is_alive and self._is_online:
             sent.respond(json.loads(bytes(response.body)) | {"status": response.status})
 
     async def _print_url(self, url: GuestUrl) -> None:
