@@ -26,6 +26,7 @@ from failover.state.log_records import (
     COMMAND_SIZE_MAX,
     REQUEST_KEY_SIZE_MAX,
     REQUESTED_ACTIONS,
+    Admit,
     Caller,
     OpenInviteFor,
     Readmit,
@@ -49,6 +50,8 @@ class _Pending:
     body: bytes
     is_system: bool
     key: bytes | None
+    has_entry: bool
+    """Whether an answer of APPLIED proves that the host's log has an entry for this request."""
     done: trio.Event = field(default_factory=trio.Event)
     asked: set[MemberId] = field(default_factory=set)
     """The hosts that this request was sent to. An answer from any other member is ignored."""
@@ -94,7 +97,13 @@ class RequestClient:
         return self._session.to_bytes(8, "big") + next(self._keys).to_bytes(8, "big")
 
     async def request(
-        self, body: bytes, *, timeout_s: float = math.inf, is_system: bool = False, key: bytes | None = None
+        self,
+        body: bytes,
+        *,
+        timeout_s: float = math.inf,
+        is_system: bool = False,
+        key: bytes | None = None,
+        has_entry: bool = True,
     ) -> bytes:
         """Send a request and return its reply. See `Member.request`."""
         check_bytes("a request", body, COMMAND_SIZE_MAX)
@@ -110,7 +119,7 @@ class RequestClient:
                     await self._request_ended.wait()
                 if self._closed:
                     raise Closed("this member is closed; the request was not sent")
-                pending = _Pending(self._next_number, body, is_system, key)
+                pending = _Pending(self._next_number, body, is_system, key, has_entry)
                 self._next_number += 1
                 await self._until_answered(pending)
         # The request may have completed just as the timeout expired.
@@ -138,7 +147,10 @@ class RequestClient:
         Raises:
             OutcomeUnknown: there was no answer within `Settings.request_timeout_s`.
         """
-        return await self.request(REQUESTED_ACTIONS.encode(action), timeout_s=self._act_within_s, is_system=True)
+        # Several members can forward the same joiner. The host confirms each request, but appends only the first.
+        has_entry = not isinstance(action, Admit | Readmit)
+        body = REQUESTED_ACTIONS.encode(action)
+        return await self.request(body, timeout_s=self._act_within_s, is_system=True, has_entry=has_entry)
 
     async def _until_answered(self, pending: _Pending) -> None:
         self._pending[pending.number] = pending
@@ -171,7 +183,8 @@ class RequestClient:
         if pending is None or answer.session != self._session or sender not in pending.asked:
             return
         if answer.verdict == Verdict.APPLIED:
-            self._confirmed.append((answer.number, pending.key))
+            if pending.has_entry:
+                self._confirmed.append((answer.number, pending.key))
             self._resolve(pending, answer.body)
         elif answer.term < pending.asked_term:
             # Ignore a refusal from an old host. The request has since been sent to a newer host, which may have
@@ -204,6 +217,11 @@ class RequestClient:
         pending = self._pending.get(caller.number)
         if caller.session == self._session and pending is not None:
             self._resolve(pending, reply)
+
+    @property
+    def has_confirmed(self) -> bool:
+        """Whether `unseen` has any requests to check."""
+        return bool(self._confirmed)
 
     def unseen(self, is_new: Callable[[Caller, bytes | None], bool]) -> int:
         """Count this member's requests that a host reported as applied, but that this member's log lacks.
