@@ -100,6 +100,7 @@ from failover.node.hosting.server_runner import ServeHung, ServeReturned
 from failover.node.hosting.watchdog_command import freeze_support
 from failover.node.membership.presence import MemberPresence
 from failover.node.recovery.generations import Loss
+from failover.node.recovery.interruption import Interruption, Outage
 from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.recovery.reopening import run_member
 from failover.node.requests.host_session import Request
@@ -179,6 +180,7 @@ __all__ = [
     "Group",
     "Host",
     "HostChanged",
+    "Interruption",
     "Invitation",
     "Invite",
     "JoinRequested",
@@ -204,6 +206,7 @@ __all__ = [
     "NetSettings",
     "NotAdmitted",
     "NotHost",
+    "Outage",
     "OutageWatch",
     "OutcomeUnknown",
     "Overloaded",

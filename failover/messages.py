@@ -391,6 +391,11 @@ class LinkReport:
     """Whether the sender is registered with the relay server. Always False if none of its paths is relayed."""
 
 
+@immutable
+class DiskFailing:
+    """Sent to all members four times a second while the sender's writes fail or hang, to explain a pause."""
+
+
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending}
     | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves, LineageWithLogEnds}
@@ -403,6 +408,7 @@ ONE_WAY_KINDS: frozenset[type] = frozenset(
         messages.ExitCommitment,
         messages.PeerCommitment,
         ShortCodeState,
+        DiskFailing,
     }
 )
 """Routine messages that get no reply. The silence after one of them is no sign of a broken path."""
@@ -434,5 +440,6 @@ WIRE = Codec(
         85: RejoinRequest,
         86: RejoinAccepted,
         87: LineageWithLogEnds,
+        88: DiskFailing,
     }
 )

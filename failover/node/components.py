@@ -36,6 +36,7 @@ from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.recovery.snapshots import Snapshots
+from failover.node.recovery.stall_watch import StallWatch
 from failover.node.requests.client import RequestClient
 from failover.node.requests.reads import ReadBarriers
 from failover.node.requests.unreliable import UnreliableMessages
@@ -158,7 +159,16 @@ class Components:
             context, self.requests, self.directory, self.divergence, is_group=startup.is_group
         )
         self.meetings = GenerationMeetings(context, self.directory, self.generations)
-        self.outages = OutageWatch(context, self.presence, self.generations, self.own_address.list_networks)
+        self.stalls = StallWatch(context)
+        self.outages = OutageWatch(
+            context,
+            self.presence,
+            self.generations,
+            self.stalls,
+            list_networks=self.own_address.list_networks,
+            missing_voters=lambda: self.host_changes.missing_voters(self.links.reachable),
+            name_of=lambda member: self.directory.info(member).sanitized().name,
+        )
 
         # Components for running the server function and handling host migration.
         self.host_changes = HostChanges(context, self.directory.info, lambda: self.directory.members)

@@ -15,6 +15,7 @@ from failover.messages import (
     AskIntroduction,
     AskReadIndex,
     DigestReport,
+    DiskFailing,
     Farewell,
     Introduction,
     JoinRequest,
@@ -213,6 +214,8 @@ class Dispatcher:
                 parts.presence.on_message(sender, message)
             case LinkReport():
                 parts.links.on_report(sender, message)
+            case DiskFailing():
+                parts.stalls.on_report(sender)
             case ShortCodeState():
                 parts.short_codes.on_state(sender, message)
 

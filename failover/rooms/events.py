@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from failover import Outage
+
 
 @dataclass(frozen=True)
 class StateChanged:
@@ -162,7 +164,7 @@ class ReachChanged:
 
 @dataclass(frozen=True)
 class Paused:
-    """Too few players are connected for the game to continue safely. Moves and timers wait for `Resumed`.
+    """No move can be confirmed, usually because players are missing. Moves and timers wait for `Resumed`.
 
     With two players, this follows a power cut, a freeze or a lost connection, but normally not a crash of the game
     (see `Room.survives_crash`). The player can wait, or call `Room.continue_alone`.
@@ -174,14 +176,14 @@ class Paused:
     """Whether this computer has lost its own network. The others may then be playing without it."""
     continue_after_s: float | None = field(default=None, compare=False)
     """`Game.continue_after_s` if this computer will end the pause by itself, or else None."""
+    why_no_countdown: str = field(default="", compare=False)
+    """Why `Game.continue_after_s` does not apply, as in "this computer was asleep or frozen", or ""."""
+    problem: str = field(default="", compare=False)
+    """The cause of the pause if it is not lost contact, such as a full disk and whose it is, or else ""."""
 
     def __str__(self) -> str:
-        if self.is_offline:
-            return "The game is paused: this computer is offline. Check its Wi-Fi or network cable."
-        names = ", ".join(self.missing) or "the other players"
-        if self.continue_after_s is not None:
-            return f"The game is paused: waiting for {names}. Play continues within {self.continue_after_s:g} s."
-        return f"The game is paused: waiting for {names} to reconnect."
+        outage = Outage(self.missing, self.is_offline, self.continue_after_s, self.why_no_countdown, self.problem)
+        return str(outage)
 
 
 @dataclass(frozen=True)

@@ -175,6 +175,8 @@ class Generations:
         return Loss(log.last_index, committed, unseen, tuple(sorted(others)), ahead, logs_ahead)
 
     def _count_missing_requests(self, core: Core) -> int:
+        if not self._requests.has_confirmed:
+            return 0  # this avoids decoding the whole log, none of which is applied after a restart
         replica = self._replica
         records = list(replica.kinds.records_of(core.log.between(core.applied_index, core.log.last_index)))
         callers = {_key(caller) for record in records if (caller := getattr(record, "caller", None))}
@@ -188,6 +190,11 @@ class Generations:
             return status is KeyStatus.NEW and (caller.member, key) not in keys
 
         return self._requests.unseen(is_missing)
+
+    @property
+    def can_fall_back(self) -> bool:
+        """Whether this member is still downloading the game that it rejoined, and has kept its old history."""
+        return self._has_fallback and self._engine.with_core(Core.status).last_index < self._readmitted_at
 
     def fall_back(self) -> bool:
         """If the host was lost during a rejoin, stop in order to continue the old history, and return True."""

@@ -3,8 +3,7 @@
 Two computers cannot prove that the other has stopped. However, the one that has lost its network or was frozen
 usually knows that, and waits. The other can then continue alone, and the first rejoins it with nothing to lose.
 
-This is policy, not safety. If only the path between two healthy computers fails, both continue, and
-`generation_meetings` keeps the moves of both.
+This module gathers the facts, and `countdown` decides.
 
 A *disturbance* is any sign that this computer may have caused the silence. A member continues only if it has had a
 leader, and contact with its partner, since the last disturbance. Starting counts as one.
@@ -15,6 +14,7 @@ from __future__ import annotations
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import replace
 
 import trio
 
@@ -24,15 +24,17 @@ from failover.net.addresses import Address, AnyAddress
 from failover.net.interfaces import Networks
 from failover.net.peers import Peers
 from failover.node.membership.presence import Presence
+from failover.node.recovery.countdown import Facts, Wait, decide
 from failover.node.recovery.generations import Generations
+from failover.node.recovery.interruption import Outage, describe_disks
+from failover.node.recovery.stall_watch import StallWatch
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
+from failover.raft.core import Core
 
 DELAY_MIN_S = 3.0
 """A shorter delay would end before a computer has noticed its own outage."""
 DELAY_MAX_S = 86_400.0
-RECONNECT_S = 1.0
-"""This is added to the delay, because contact takes a moment to resume after a stall that was just shorter."""
 POLL_S = 0.25
 LIST_S = 2.0
 """The interval between listings of the networks. They are listed at every poll during a countdown."""
@@ -43,6 +45,7 @@ BACKLOG_S = 0.5
 """Datagrams that are read this soon after a disturbance may have waited in the socket, and prove no contact."""
 RELAY_SILENT_S = 3.0
 """The relay is pinged every second during a countdown, so this allows for one lost ping."""
+UNEXPLAINED = "the computers are connected, but cannot confirm moves. Check their disks and the network"
 
 ListNetworks = Callable[[bool], Awaitable[Networks | None]]
 """Returns this computer's networks, or None on failure. The argument is whether to bypass any cache."""
@@ -59,13 +62,21 @@ def check_delay(name: str, seconds: object) -> None:
 
 @ki_protected
 class OutageWatch:
-    """What a member knows about the cause and the end of a quorum loss. `Member.watch_outages` returns it.
+    """What a member knows about the cause and the end of a pause. `Member.watch_outages` returns it.
 
     Use it only in the member's event loop.
     """
 
     def __init__(
-        self, context: NodeContext, presence: Presence, generations: Generations, list_networks: ListNetworks
+        self,
+        context: NodeContext,
+        presence: Presence,
+        generations: Generations,
+        stalls: StallWatch,
+        *,
+        list_networks: ListNetworks,
+        missing_voters: Callable[[], tuple[str, ...]],
+        name_of: Callable[[MemberId], str],
     ) -> None:
         self._context = context
         self._engine = context.loop.engine
@@ -73,6 +84,9 @@ class OutageWatch:
         self._presence = presence
         self._generations = generations
         self._list_networks = list_networks
+        self._stalls = stalls
+        self._missing_voters = missing_voters
+        self._name_of = name_of
         self._is_started = False
         self._delay_s: float | None = None
 
@@ -80,6 +94,8 @@ class OutageWatch:
         self._listed_at = -math.inf
         self._offline_since: float | None = None
         self._disturbed_at = math.inf
+        self._disturbance = Wait.STARTED
+        self._had_leader_at = self._clock()
 
         self._contact_at = -math.inf
         """When this member last received a datagram from a peer while it had a leader."""
@@ -97,13 +113,64 @@ class OutageWatch:
     @property
     def continues_in_s(self) -> float | None:
         """The seconds until this member continues alone by itself, or None if no countdown is running."""
-        silence_s = self._silence_s()
-        if self._delay_s is None or silence_s is None or self._engine.view.quorum_loss is None:
-            return None
-        return min(max(self._delay_s + RECONNECT_S - silence_s, 0.0), self._delay_s)
+        return self.outage.continues_in_s
+
+    @property
+    def outage(self) -> Outage:
+        """The current details, for `Interruption.with_outage`."""
+        outage = self._find_cause()
+        if self._engine.view.quorum_loss is None or self._engine.is_stopped or self._generations.is_switching:
+            return outage
+        can_begin = not self._context.loop.command(Core.recovery_blocker)
+        can_continue = (can_begin or self._generations.can_fall_back) and not self._stalls.is_disk_failing
+        outage = replace(outage, can_continue=can_continue, lost_entries=self._generations.loss().entries)
+        decision = self._decide(lost_entries=outage.lost_entries, can_begin=can_begin)
+        if isinstance(decision, Wait):
+            return replace(outage, why_no_countdown=decision.value)
+        return replace(outage, continues_in_s=decision)
 
     def keep_waiting(self) -> None:
         """Cancel the countdown. The next outage starts a new one."""
+        self._record_disturbance(Wait.CHOSEN)
+
+    def _find_cause(self) -> Outage:
+        missing = self._missing_voters()
+        if not self._stalls.is_stalled:
+            return Outage(missing, self.is_offline)
+        if self._stalls.is_disk_failing:
+            return Outage((), self.is_offline, problem=describe_disks(()))
+        failing = tuple(map(self._name_of, self._stalls.failing_voters))
+        if failing and not missing:
+            return Outage(failing, self.is_offline, problem=describe_disks(failing))
+        if self._engine.view.quorum_loss is not None:
+            return Outage(missing, self.is_offline)
+        return Outage((), self.is_offline, problem=UNEXPLAINED)
+
+    def _decide(self, *, lost_entries: int, can_begin: bool) -> float | Wait | None:
+        if self._delay_s is None:
+            return None
+        partner = self._partner
+        membership = self._engine.view.membership
+        facts = Facts(
+            delay_s=self._delay_s,
+            paused_s=self._clock() - self._had_leader_at,
+            disturbance=self._disturbance if self._is_disturbed else None,
+            has_partner=partner is not None,
+            partner_has_quorum=membership is None or (partner is not None and membership.has_quorum([partner])),
+            silence_s=self._silence_s(),
+            is_disk_failing=self._stalls.is_disk_failing,
+            lost_entries=lost_entries,
+            can_begin=can_begin,
+        )
+        return decide(facts)
+
+    @property
+    def _is_disturbed(self) -> bool:
+        return self._contact_at <= self._disturbed_at + BACKLOG_S
+
+    def _record_disturbance(self, reason: Wait) -> None:
+        if not self._is_disturbed:
+            self._disturbance = reason
         self._disturbed_at = self._clock()
 
     def _start(self, delay_s: float | None) -> None:
@@ -122,43 +189,42 @@ class OutageWatch:
         while True:
             await self._check_networks()
             if self._engine.is_stopped:
-                return
+                break
             now = self._clock(), unix_time()
             if any(after - before > FROZEN_S for before, after in zip(polled_at, now, strict=True)):
-                self.keep_waiting()
+                self._record_disturbance(Wait.FROZEN)
             polled_at = now
+            self._stalls.poll(POLL_S)
             self._record_contact()
             self._extend_offline_period()
             self._check_relay()
-            if self.continues_in_s == 0:
+            if self._delay_s is not None and self.continues_in_s == 0:
                 self._continue_alone()
+            await trio.sleep(POLL_S)
+        while not self._context.lifecycle.is_over.is_set():  # a full disk can hold up the start of a rejoin
+            self._stalls.poll(POLL_S)
             await trio.sleep(POLL_S)
 
     def _continue_alone(self) -> None:
-        try:
-            with suppress(Refused):  # a promise has yet to expire, so the next poll tries again
-                self._generations.begin(accept_loss=False)
-                self._partner = None
-        except LossNotAccepted:
-            self.keep_waiting()
+        # The heartbeat thread can change the facts after the decision. The next decision then has the reason.
+        with suppress(Refused, LossNotAccepted):
+            self._generations.begin(accept_loss=False)
+            self._partner = None
 
     def _silence_s(self) -> float | None:
-        """Return how long the partner has been unresponsive, or None if this member must wait in any case."""
-        membership = self._engine.view.membership
-        if self._delay_s is None or self._partner is None or membership is None:
-            return None
-        if self._contact_at <= self._disturbed_at + BACKLOG_S:
-            return None
-        if membership.has_quorum([self._partner]):  # it may have confirmed moves without this member
-            return None
-        received_at = self._engine.last_heard(self._partner)
-        if received_at is None:  # it is already in another generation
+        """Return how long the partner has been unresponsive, or None if this generation has no partner."""
+        if self._partner is None or (received_at := self._engine.last_heard(self._partner)) is None:
             return None
         return self._clock() - received_at
+
+    def _may_count_down(self) -> bool:
+        """Return whether a countdown may be running, so that this computer must check its own connection."""
+        return self._delay_s is not None and not self._is_disturbed and (self._silence_s() or 0.0) > SILENT_S
 
     def _record_contact(self) -> None:
         if self._engine.view.leader is None:
             return
+        self._had_leader_at = self._clock()
         others = [each.id for each in self._presence.members if each.is_connected and each.id != self._context.me]
         received_at = max((self._engine.last_heard(each) or -math.inf for each in others), default=-math.inf)
         if self._clock() - received_at > SILENT_S:
@@ -176,18 +242,18 @@ class OutageWatch:
         now = self._clock()
         if self.is_offline and now - self._contact_at > POLL_S:
             self._offline_since = now
-            self.keep_waiting()
+            self._record_disturbance(Wait.NETWORK_LOST)
 
     async def _check_networks(self) -> None:
         now = self._clock()
-        is_counting_down = (self._silence_s() or 0.0) > SILENT_S
+        is_counting_down = self._may_count_down()
         is_about_to_pause = SILENT_S / 2 < now - self._contact_at < LIST_S
         if not (is_counting_down or is_about_to_pause or self.is_offline) and now - self._listed_at < LIST_S:
             return
         self._listed_at = now
         networks = await self._list_networks(is_counting_down)
         if networks is None:
-            self.keep_waiting()
+            self._record_disturbance(Wait.NETWORK_UNKNOWN)
         elif networks != self._networks and not self._engine.is_stopped:
             self._on_networks_changed(networks)
 
@@ -196,7 +262,7 @@ class OutageWatch:
         self._networks = networks
         has_lost_address = not before.addresses <= networks.addresses
         if has_lost_address:
-            self.keep_waiting()
+            self._record_disturbance(Wait.NETWORK_LOST)
         # A VPN keeps its address without a network. A mobile connection looks the same, but loses nothing.
         if not networks.addresses or (has_lost_address and not networks.has_lan):
             self._offline_since = self._clock()
@@ -213,7 +279,7 @@ class OutageWatch:
     def _check_relay(self) -> None:
         """Only a relay can show that this computer still reaches the internet."""
         silence_s = self._silence_s()
-        if silence_s is None or silence_s <= SILENT_S:
+        if silence_s is None or not self._may_count_down():
             return
         if isinstance(self._path, Address) and self._networks and self._networks.is_local(self._path.ip):
             return
@@ -223,4 +289,4 @@ class OutageWatch:
             return relay is not None and min(relay.probe(now), silence_s) < RELAY_SILENT_S
 
         if not self._context.loop.with_peers(is_responding):
-            self.keep_waiting()
+            self._record_disturbance(Wait.NO_RELAY)

@@ -204,6 +204,9 @@ class Gateway:
         event = fields.optional_count(body, "event")
         guest_id = (await self._authenticate(body, client, "poll")).id
         if revision is not None and revision > self._member.state.room.revision:
+            if self._link.connectivity.paused:  # the guest keeps its newer state, but must learn of the pause
+                await trio.sleep(HEARTBEAT_S)
+                return dumps(self._heartbeat() | {"revision": revision})
             # If this member is still behind afterwards, the room has lost moves through `continue_alone`.
             await self._member.read_barrier()
         if fields.typed(body, "wait", bool, True):
@@ -291,9 +294,9 @@ class Gateway:
             return f"The game has split: {others} continued separately. Choose on {computer} which game to keep."
         if connectivity.paused is None:
             return ""
-        if connectivity.paused.is_offline:
+        if connectivity.paused.is_offline and not connectivity.paused.problem:
             return f"The game is paused: {computer} is offline."
-        return str(connectivity.paused)
+        return str(connectivity.paused).replace("this computer", computer)
 
     def _outcome(self, reply: bytes) -> dict[str, Any]:
         name, outcome = answers.parse_guest_answer_untrusted(reply)

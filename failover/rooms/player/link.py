@@ -138,7 +138,7 @@ class Link:
 
     def on_event(self, event: failover.Event) -> None:
         """Handle one of the member's events."""
-        self.connectivity.on_event(self._member, event)
+        self.connectivity.on_event(event)
         if isinstance(event, failover.Rejoined) and event.kept_in and event.had_play:
             self.outbox.on_play_discarded(self._run - 1)
             count = count_discarded(event.kept_in, event.kept_entries)

@@ -33,6 +33,6 @@ async def print_unread(notifier: Notifier, output: Callable[[str], None]) -> Non
 
 
 def _with_advice(event: RoomEvent) -> str:
-    if isinstance(event, Paused) and not event.is_offline and event.continue_after_s is None:
+    if isinstance(event, Paused) and not (event.is_offline or event.continue_after_s or event.problem):
         return f"{event} {ADVICE}"
     return str(event)

@@ -24,7 +24,7 @@ def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
     if link.misfit is not None:
         return isinstance(link.misfit, failover.NotAdmitted)  # with other rules, the player could still return
     latest = link.publisher.latest
-    if latest is None or link.connectivity.paused:
+    if latest is None or link.connectivity.status.is_quorum_lost:
         return False  # there is no host to ask
     if wants_to_leave:
         return True

@@ -209,7 +209,7 @@ class Session:
             nursery.start_soon(_report_disk_errors, member, self._options.runtime)
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
             nursery.start_soon(link.invitation.report_reach, member)
-            nursery.start_soon(link.connectivity.keep_pause_current, member)
+            nursery.start_soon(link.connectivity.keep_pause_current)
             nursery.start_soon(self._run_link)
             if self._gateway is not None:
                 nursery.start_soon(self._gateway.run, member, link)

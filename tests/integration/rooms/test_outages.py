@@ -8,6 +8,7 @@ import trio
 import failover
 from failover.net.addresses import Address
 from failover.node.bootstrap import archives
+from failover.node.recovery.countdown import Wait
 from failover.rooms import InvalidMove, LocalRoom, MoveRejected, MovesDiscarded, Paused, Split, tick
 from tests.support.world import DELAY_S, virtual_surroundings
 from tests.unit.rooms.support.games import Diary, Journal
@@ -49,10 +50,12 @@ async def check_reunion(*laptops):
     assert [event for each in laptops for event in each.seen(Split, MovesDiscarded, MoveRejected)] == []
 
 
-async def check_waits(*laptops):
+async def check_waits(*laptops, because=None):
     await trio.sleep(4 * AFTER_S)
     for laptop in laptops:
         assert laptop.room.is_paused and laptop.room.pause.continue_after_s is None
+        if because is not None:
+            assert str(laptop.room.pause).endswith(f"because {because.value}.")
 
 
 @pytest.mark.parametrize("game", [Impatient, pytest.param(Looping, marks=pytest.mark.slow)])
@@ -88,7 +91,10 @@ async def test_each_side_learns_its_own_reason(party):
     await ben.crash()
     ada.turn_wifi_on()
     await check_waits(ada)
-    assert str(ada.seen(Paused)[-1]) == "The game is paused: waiting for Ben to reconnect."
+    assert str(ada.seen(Paused)[-1]) == (
+        "The game is paused: waiting for Ben to reconnect. "
+        "Play does not continue by itself, because this computer lost a network connection."
+    )
 
 
 async def test_a_pending_move_is_rejected_if_the_match_has_ended_meanwhile(party):
@@ -199,6 +205,29 @@ async def test_a_cut_path_splits_the_game_only_if_both_sides_play(party, players
         assert [moves(each) for each in laptops] == [["Ada"], ["Ben"]]
 
 
+@pytest.mark.parametrize("has_rejoined", [False, True])
+async def test_a_countdown_ends_in_play_after_both_computers_have_forwarded_a_joiner(party, has_rejoined):
+    class Open(Impatient):
+        join_in_progress = True
+
+    laptops = await party.match(Open, TWO)
+    cyn = await party.open(Open, "Cyn", laptops[0].room.ticket)
+    await trio.sleep(3)
+    if has_rejoined:
+        cyn.turn_wifi_off()
+        await cyn.until(lambda room: room.is_paused)
+        await cyn.room.continue_alone()
+        for laptop in laptops * 2:
+            await laptop.room.send(Diary.write, "without Cyn")
+        cyn.turn_wifi_on()
+        await trio.sleep(10)
+    await cyn.close()
+    await trio.sleep(6)
+    party.air.blocked = {frozenset(each.transport.address for each in laptops)}
+    await trio.sleep(AFTER_S + 2)
+    assert [each.room.is_host for each in laptops] == [True, True]
+
+
 async def test_the_option_is_off_by_default(party):
     ada, ben = await party.match(Diary, TWO)
     ada.turn_wifi_off()
@@ -213,7 +242,7 @@ async def test_keep_waiting_cancels_one_countdown(party):
     await trio.sleep(3)
     assert watch.continues_in_s == pytest.approx(3, abs=0.2)
     watch.keep_waiting()
-    await check_waits(ben)
+    await check_waits(ben, because=Wait.CHOSEN)
     ada.turn_wifi_on()
     await check_reunion(ada, ben)
     ada.turn_wifi_off()
@@ -225,7 +254,7 @@ async def test_a_computer_that_was_asleep_waits(party):
     ada, ben = await party.match(Impatient, TWO)
     party.air.cut.add(ada.transport.address)
     ben.asleep_s += 60
-    await check_waits(ben)
+    await check_waits(ben, because=Wait.FROZEN)
 
 
 @pytest.mark.parametrize("is_host", [True, False])
@@ -233,7 +262,7 @@ async def test_a_computer_that_loses_two_peers_at_once_waits(party, is_host):
     last, *others = by_role(await party.match(Impatient), is_host_first=is_host)
     for laptop in others:
         laptop.turn_wifi_off()
-    await check_waits(last)
+    await check_waits(last, because=Wait.SEVERAL_PEERS)
 
 
 async def test_a_witness_counts_as_a_peer(party):
@@ -260,7 +289,7 @@ async def test_players_over_the_internet_wait_if_they_have_no_relay(party):
     ben = await party.open(Impatient, "Ben", ada.room.ticket, at=Address("12.0.0.1", 1))
     await trio.sleep(3)
     party.air.cut.add(ada.transport.address)
-    await check_waits(ada, ben)
+    await check_waits(ada, ben, because=Wait.NO_RELAY)
 
 
 async def test_a_resumed_room_shows_its_code_and_waits(party):
@@ -309,7 +338,7 @@ async def test_a_player_whose_host_is_lost_during_the_return_can_continue_alone(
     await trio.sleep(step * 2 * DELAY_S)
     ben.turn_wifi_off()
     await trio.sleep(20)
-    assert str(ada.room.pause) == "The game is paused: waiting for Ben to reconnect."
+    assert str(ada.room.pause) == str(Paused(("Ben",), why_no_countdown=Wait.STARTED.value))
     if restarts:
         await ada.crash()
         ada = await party.open(game, "Ada", ben.room.code)

@@ -7,6 +7,7 @@ import trio
 import failover
 from failover import PortInUse
 from failover.rooms import GameEvent, open_room
+from tests.integration.rooms.support.disks import Disk
 from tests.support.memory_lan import MemoryLan
 from tests.support.waiting import until
 from tests.support.world import Air, AirTransport, virtual_surroundings
@@ -34,6 +35,7 @@ class Laptop:
         self.room, self.events = None, []
         self.closing, self.closed = trio.Event(), trio.Event()
         self.lan_sockets = []
+        self.disk = Disk()
         self.asleep_s = 0.0
         """Add to this to make the member's clock jump, as it does after sleep."""
 
@@ -85,7 +87,9 @@ class Party:
             network = {
                 "transport": laptop.transport,
                 "surroundings": virtual_surroundings(
-                    open_lan_sockets=open_lan, clock=lambda: trio.current_time() + laptop.asleep_s
+                    open_lan_sockets=open_lan,
+                    clock=lambda: trio.current_time() + laptop.asleep_s,
+                    open_writer=laptop.disk.open_writer,
                 ),
             }
             async with open_room(game, code, name=name, **network, **options) as laptop.room:
