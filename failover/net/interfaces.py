@@ -316,6 +316,17 @@ def _list_addresses() -> list[tuple[str, Any]]:
     interfaces = psutil.net_if_addrs()
     try:
         up = {name for name, stats in psutil.net_if_stats().items() if stats.isup}
-    except (FileNotFoundError, PermissionError):  # on Linux, this call reads /proc, which a sandbox may hide
-        up = set(interfaces)
+    except OSError as error:
+        # On Linux, the failure can be permanent: a sandbox may hide /proc, and one adapter whose driver rejects an
+        # ioctl fails the whole call (psutil issue 2693).
+        if sys.platform != "linux" and not isinstance(error, FileNotFoundError | PermissionError):
+            raise
+        up = set(filter(_may_be_up, interfaces))
     return [(name, entry) for name, entries in interfaces.items() if name in up for entry in entries]
+
+
+def _may_be_up(name: str) -> bool:
+    """Return False if sysfs reports that an interface has no link. Loopback and tunnels report "unknown"."""
+    device = name.partition(":")[0]  # "eth0:1" labels a second address of eth0
+    state = _read_system_file(f"sys/class/net/{device}/operstate").strip()
+    return state in ("up", "unknown", "")

@@ -70,13 +70,18 @@ class UdpLanSockets:
 
     Raises:
         PortInUse: If another program holds the discovery port.
-        Unreachable: If an IPv4 socket cannot be opened.
+        Unreachable: If the networks cannot be listed, or an IPv4 socket cannot be opened.
     """
 
     def __init__(self, bind: str, *, hears_calls: bool) -> None:
         self.counters: Counter[str] = Counter()
         """The number of socket errors, by error name."""
-        self._networks = ipv4_networks(bind)
+        try:
+            self._networks = ipv4_networks(bind)
+        except (OSError, RuntimeError) as error:  # listing can fail while a VPN connects or disconnects
+            raise Unreachable(
+                f"cannot list this computer's networks for short codes ({error}); try again, or use a ticket"
+            ) from None
         self._sockets: list[socket.socket] = []
         try:
             self._own = _open(bind, 0)

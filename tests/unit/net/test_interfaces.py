@@ -1,5 +1,6 @@
 """Lists the network interfaces, with psutil's results imitated."""
 
+import errno
 import socket
 from contextlib import closing
 from types import SimpleNamespace
@@ -8,6 +9,7 @@ from unittest.mock import Mock
 import psutil
 import pytest
 
+from failover import Unreachable
 from failover.net import interfaces
 from failover.net.lan.lan_sockets import DISCOVERY_GROUP, UdpLanSockets
 from failover.net.sockets import UdpTransport
@@ -48,7 +50,7 @@ def test_a_failure_to_list_interfaces_is_not_fatal(monkeypatch, error):
 
     seen, unseen = UdpTransport(), UdpTransport()
     before = seen.local_addresses
-    monkeypatch.setattr("psutil.net_if_stats", fail)
+    monkeypatch.setattr("psutil.net_if_addrs", fail)
     assert seen.local_addresses == before
     assert unseen.local_addresses, "at least loopback"
     seen.close()
@@ -64,6 +66,30 @@ def test_link_local_addresses_are_used_only_if_there_are_no_others(adapters, loc
 def test_interfaces_are_listed_without_proc(monkeypatch, local_ips):
     monkeypatch.setattr(psutil, "net_if_stats", Mock(side_effect=FileNotFoundError("/proc/net/dev")))
     assert local_ips() == ["169.254.7.7", "127.0.0.1"]
+
+
+@pytest.mark.parametrize("number", [errno.ENOTTY, errno.EBUSY, errno.EPERM])
+def test_links_are_read_from_sysfs_if_one_adapter_breaks_psutil(monkeypatch, adapters, tmp_path, number):
+    monkeypatch.setattr(psutil, "net_if_stats", Mock(side_effect=OSError(number, "the ioctl failed")))
+    adapters["eth0:1"] = adapter("192.168.1.2")
+    operstate = tmp_path / "sys/class/net/eth0/operstate"
+    operstate.parent.mkdir(parents=True)
+    for state, is_up in {"up": True, "unknown": True, "down": False, "dormant": False}.items():
+        operstate.write_text(f"{state}\n")
+        assert interfaces.list_networks().has_lan == is_up, state
+
+
+def test_a_failed_listing_does_not_make_links_count_as_up_on_a_system_without_sysfs(monkeypatch):
+    interfaces.sys.platform = "darwin"
+    monkeypatch.setattr(psutil, "net_if_stats", Mock(side_effect=OSError(errno.ENXIO, "Device not configured")))
+    assert interfaces.list_networks() is None
+
+
+@pytest.mark.parametrize("error", [OSError(6, "Device not configured"), RuntimeError("GetAdaptersAddresses()")])
+def test_short_codes_report_a_failed_listing_as_unreachable(error):
+    psutil.net_if_addrs.side_effect = error
+    with pytest.raises(Unreachable, match="cannot list this computer's networks"):
+        UdpLanSockets("127.0.0.1", hears_calls=False)
 
 
 def test_windows_adapters_are_listed_again_only_after_an_address_has_changed(monkeypatch, adapters, local_ips):
