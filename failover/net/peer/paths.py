@@ -14,15 +14,20 @@ When a reply on the active path is overdue, that path becomes *suspect*, and two
   receiver drops the second. A laptop that changes networks therefore loses only a few heartbeats.
 - A *search* starts, which sends several rounds of PINGs to all of the peer's addresses and relays. These PINGs are
   rate limited, because a malicious peer could advertise a victim's address as its own.
+
+A mesh VPN can be as fast as the LAN under it, so speed alone would never bring a connection back after a stall. A
+member therefore keeps probing the peer's *LAN address*, and prefers it unless it is clearly slower. This matters
+to `OutageWatch`, which must assume that a peer behind a VPN is far away.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from ipaddress import ip_network
 
 from failover.ids import MemberId, mutable
 from failover.net import frames
-from failover.net.addresses import Address, AnyAddress, RelayedAddress, is_safe_target
+from failover.net.addresses import Address, AnyAddress, RelayedAddress, ip_of, is_safe_target
 from failover.net.crypto.channel import Channel
 from failover.net.peer.channels import Channels
 from failover.net.peer.context import NetContext
@@ -87,6 +92,14 @@ Several rounds are needed because NAT hole punching succeeds only after both sid
 """
 SEARCH_INTERVAL_S = 30.0
 """The interval between searches for a direct path while the active one is relayed."""
+LAN_PROBE_S = SWITCH_BACK_DELAY_S
+"""The first interval between PINGs to the peer's LAN address while another direct path is active."""
+LAN_PROBES_QUICK = 15
+"""After this many of those PINGs, the interval becomes `SEARCH_INTERVAL_S`."""
+LAN_PROBES_UNPROVEN = 3
+"""The limit for an address that has never responded. Two homes often use the same range of addresses."""
+LAN_PREFIX = 16
+"""Members do not advertise netmasks, so addresses that share this many bits are assumed to be on one LAN."""
 PROBES_PER_S, PROBES_BURST = 10.0, 12.0
 INFINITE = float("inf")
 
@@ -108,6 +121,27 @@ class PeerAddresses:
         """
         unique = dict.fromkeys((*self.claimed, *self.known))
         return [address for address in unique if is_safe_target(address, own)][:CANDIDATES_MAX]
+
+    def on_lan(self, own: tuple[Address, ...]) -> Address | None:
+        """Return the peer's address on the LAN that it appears to share with this member, if any.
+
+        Only each member's main address counts, so that two members that share several networks pick the same one.
+        """
+        ours = _main_private_address(own)
+        theirs = _main_private_address(self.claimed or self.known)
+        if ours is None or theirs is None or not is_safe_target(theirs, own):
+            return None
+        lan = ip_network((ours.ip, LAN_PREFIX), strict=False)
+        return theirs if ip_of(theirs) in lan else None
+
+
+def _main_private_address(addresses: tuple[Address, ...]) -> Address | None:
+    """Return the first private IPv4 address. A member lists its default route's address before the others."""
+    for address in addresses:
+        ip = ip_of(address)
+        if ip.version == 4 and ip.is_private and not ip.is_loopback:
+            return address
+    return None
 
 
 class Paths:
@@ -180,6 +214,8 @@ class Paths:
         self._previous: AnyAddress | None = None
         self._probe_rounds: list[float] = []
         self._probe_limit: TokenBucket | None = None
+        self._lan_probes = 0
+        """How often the peer's LAN address has been probed since the active path was chosen."""
 
     @property
     def is_direct(self) -> bool:
@@ -435,10 +471,25 @@ class Paths:
             active is None
             or self._is_silent(now)
             or (self._unvalidated is not None and not path.is_relayed)
-            or (_is_better(path, active) and not was_just_left)
+            or (self._is_preferred(path, active) and not was_just_left)
         ):
             self._activate(path, now)
             self.switches += 1
+
+    def _is_preferred(self, path: Path, active: Path) -> bool:
+        if path.address == self._unused_lan_address():
+            is_measured = path.round_trip.smoothed_s is not None
+            return is_measured and not _is_better(active, path)
+        return _is_better(path, active)
+
+    def _unused_lan_address(self) -> Address | None:
+        """Return the peer's LAN address if the active path is another direct one, which may be a VPN."""
+        if not isinstance(self.active, Address) or ip_of(self.active).is_loopback:
+            return None
+        address = self.addresses.on_lan(self._context.addresses)
+        if address is None or address.ip == self.active.ip:
+            return None
+        return address
 
     def _is_silent(self, now: float) -> bool:
         """Return whether the active path appears to be broken.
@@ -464,6 +515,8 @@ class Paths:
         if not path.is_relayed:
             self._probe_rounds.clear()
             self.deadline = INFINITE
+            self._lan_probes = 0
+            self._probe_lan_later(now)
         elif not self._probe_rounds:
             self._search_later(now)
 
@@ -490,9 +543,34 @@ class Paths:
             self._probe_rounds = [at for at in self._probe_rounds if at > now]
         elif not self.is_direct:
             self.start_search(now)
+        else:
+            self._probe_lan(now)
         self.deadline = min(self._probe_rounds, default=INFINITE)
-        if self.deadline == INFINITE and isinstance(self.active, RelayedAddress):
+        if self._probe_rounds:
+            return
+        if isinstance(self.active, RelayedAddress):
             self._search_later(now)
+        elif self._channels.sending is not None:
+            self._probe_lan_later(now)
+
+    def _probe_lan_later(self, now: float) -> None:
+        address = self._unused_lan_address()
+        if address is None:
+            return
+        has_responded = address in self.known and self.known[address].was_validated
+        if has_responded or self._lan_probes < LAN_PROBES_UNPROVEN:
+            interval_s = LAN_PROBE_S if self._lan_probes < LAN_PROBES_QUICK else SEARCH_INTERVAL_S
+            self.deadline = now + interval_s
+            self._wake_at(self.deadline)
+
+    def _probe_lan(self, now: float) -> None:
+        address = self._unused_lan_address()
+        if address is None:
+            return
+        if address in self.known:  # samples from the stall would make the path look slow for a long time
+            self.known[address].round_trip = RoundTripTime()
+        self._lan_probes += 1
+        self._probe(now, address)
 
     def _probe_candidates(self, now: float) -> None:
         is_doubted = self._doubted_since != INFINITE
