@@ -65,9 +65,12 @@ class Laptops(ExitStack):
             delays.append((fault, self._play_round(lan, lost, fault)))
         self.wait_for_pair()
         self.check_history()
+        self.check_no_warnings()
+        return delays
+
+    def check_no_warnings(self):
         for program in self.started:
             assert not re.search("has split|discarded|Traceback|may have been", program.output), program.output
-        return delays
 
     def _play_round(self, lan, lost, fault):
         program = self.running[lost]
@@ -138,8 +141,9 @@ class Guessers(Laptops):
 
 
 class Hexholders(Laptops):
-    def gather(self):
-        for number in range(2):
+    def gather(self, count=2):
+        self._seats = count
+        for number in range(count):
             self.start(number)
             self._send(number, "ready")
         self._send(0, "start")
@@ -147,14 +151,18 @@ class Hexholders(Laptops):
             program.expect("(?i)round 1")
 
     def arguments(self, number):
-        how = ("join", self.code) if self.code else ("host", "--players=2", "--turn=0", "--rounds=99")
+        how = ("join", self.code) if self.code else ("host", f"--players={self._seats}", "--turn=0", "--rounds=99")
         files = (f"--{kind}={self._folder / NAMES[number]}.{kind}" for kind in ("data", "report"))
         return "-m", "demo_game", *how, "--terminal", "--name", NAMES[number], *files
 
     def play(self, number):
         self._send(number, "end")
 
-    def play_alone(self, number):
+    def take_turn(self, numbers):
+        """Wait until it is the turn of one of these players, and end it."""
+        wait_for(lambda: any(isinstance(self._send(each, "end"), Accepted) for each in numbers))
+
+    def wait_until_alone(self, number):
         program = self.running[number]
         program.expect("unless you type  wait", len(program.output))
         pid = program.process.pid
@@ -164,6 +172,9 @@ class Hexholders(Laptops):
             )
         )
         wait_for(lambda: self._records(number, "event")[-1]["event"] in ("BecomeHost", "HostChanged"))
+
+    def play_alone(self, number):
+        self.wait_until_alone(number)
         assert isinstance(self._send(number, "end"), Accepted)
         return time.monotonic()
 

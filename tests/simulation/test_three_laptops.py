@@ -1,0 +1,105 @@
+"""Three laptops lose their Wi-Fi one after another, and return, in each order. No player is asked anything."""
+
+from __future__ import annotations
+
+import ast
+import re
+from functools import cache
+from itertools import permutations, product
+
+import pytest
+
+from failover.rooms import MoveRejected, MovesDiscarded, Split
+from tests.simulation.support.evenings.evening import Evening
+from tests.simulation.support.evenings.people import NAMES
+from tests.support.paths import ROOT
+from tests.unit.rooms.support.examples import load_rules
+
+BETWEEN_LOSSES_S = 5.0
+"""The manual promises a countdown from about four seconds after the loss of a third computer."""
+BETWEEN_RETURNS_S = 3.0
+IN_CI = (
+    "guess-idle-Cyn,Ada-Cyn,Ada",
+    "guess-moving-Cyn,Ben,Ada-Ben,Cyn,Ada",
+    "bumpers-idle-Cyn,Ada-Ada,Cyn",
+)
+
+
+@cache
+def rules_of(name):
+    if name == "bumpers":
+        return load_rules("bumpers").Bumpers
+    source = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)[1]
+    program = ast.parse(source)
+    program.body = [each for each in program.body if isinstance(each, ast.Import | ast.ImportFrom | ast.ClassDef)]
+    namespace = {"__name__": __name__}
+    exec(compile(program, "README.md", "exec", dont_inherit=True), namespace)
+    return namespace["Guess"]
+
+
+def cases():
+    """The last laptop either stays online, or also loses its Wi-Fi after it has continued alone."""
+    for game, play, count in product(("guess", "bumpers"), ("idle", "moving"), (2, 3)):
+        for lost in permutations(NAMES[:3], count):
+            for returning in permutations(lost):
+                name = f"{game}-{play}-{','.join(lost)}-{','.join(returning)}"
+                marks = () if name in IN_CI else pytest.mark.long
+                yield pytest.param(game, play == "moving", lost, returning, id=name, marks=marks)
+
+
+def gather(evening):
+    ada, ben, cyn = evening.friends
+    ada.open(None, "creates the room")
+    evening.expect(lambda: ada.is_playing, 10, "the room did not open")
+    ada.call(ada.room.ready)
+    ben.open(ada.room.code, "joins")
+    evening.wait(2)
+    cyn.open(ada.room.code, "joins")
+    evening.wait(2)
+    assert [each.room.seat for each in evening.friends] == [0, 1, 2]
+
+
+def play(evening, game):
+    """Let each player who is online make a move, and wait for the confirmations."""
+    replies = []
+    for friend in evening.friends:
+        if not friend.is_online:
+            continue
+        if game == "bumpers":
+            friend.call(friend.room.publish, (evening.world.rng.choice((-1, 1)), 0))
+            replies.append(friend.call(friend.room.send, rules_of(game).dash))
+        else:
+            replies.append(friend.call(friend.room.send, rules_of(game).guess, 50))
+    evening.expect(lambda: all(each.done() for each in replies), 5, "the moves were not confirmed")
+
+
+@pytest.mark.parametrize(("game", "is_moving", "lost", "returning"), list(cases()))
+def test_the_game_continues_down_to_one_laptop_and_reunites(game, is_moving, lost, returning):
+    evening = Evening(rules_of(game), f"{lost} {returning}", friends=3, trace=print)
+    with evening.running():
+        friends = evening.friends
+        by_name = {each.name: each for each in friends}
+        gather(evening)
+        for name in lost:
+            if is_moving:
+                play(evening, game)
+            evening.set_wifi(by_name[name], is_on=False)
+            evening.wait(BETWEEN_LOSSES_S)
+            evening.expect(lambda: all(each.is_playing for each in friends if each.is_online), 3, "play stalled")
+        assert all(by_name[name].room.pause.is_offline for name in lost[:2])
+        if is_moving:
+            play(evening, game)
+
+        for name in returning:
+            evening.set_wifi(by_name[name], is_on=True)
+            evening.wait(BETWEEN_RETURNS_S)
+        evening.expect(lambda: all(map(friends[0].is_with, friends)), 20, "the laptops did not reunite")
+        play(evening, game)
+        confirmed = set(evening.party.ledger.confirmed)
+        evening.wait(0.5)
+        for seat, friend in enumerate(friends):
+            assert friend.room.seat == seat
+            assert confirmed <= friend.process.machine.moves
+            assert [
+                each for each in friend.events if isinstance(each, Split | MovesDiscarded | MoveRejected)
+            ] == []

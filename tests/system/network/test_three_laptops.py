@@ -1,0 +1,41 @@
+"""Three laptops that play Hexhold lose their links one after another, down to the last, and return.
+
+Hexhold's client needs threads. The room games take this test in virtual time, in `tests/simulation`.
+"""
+
+from __future__ import annotations
+
+from itertools import permutations
+
+import pytest
+
+from tests.support.tiers import long, long_after
+from tests.system.network.support.laptops import Hexholders
+
+
+@pytest.mark.parametrize("play", ["idle", *long("moving")])
+@pytest.mark.parametrize("returning", ["same order", *long("reverse order")])
+@pytest.mark.parametrize("order", long_after(1, permutations(range(3))), ids=str)
+def test_hexhold_continues_down_to_one_laptop_and_reunites(lan, tmp_path, observer, order, returning, play):
+    first, second, last = order
+    with Hexholders(lan.namespaces, tmp_path, observer) as game:
+
+        def take_turn(*numbers):
+            if play == "moving":
+                game.take_turn(numbers)
+
+        game.gather(3)
+        observer.wait_for_host()
+        take_turn(first, second, last)
+        lan.cut(first)
+        game.wait_for_pair((second, last))
+        take_turn(second, last)
+        lan.cut(second)
+        game.wait_until_alone(last)
+        take_turn(last)
+        for number in (first, second) if returning == "same order" else (second, first):
+            lan.mend(number)
+            game.running[number].expect("No moves were lost")
+        game.take_turn(order)
+        game.check_history()
+        game.check_no_warnings()
