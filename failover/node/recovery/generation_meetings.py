@@ -1,69 +1,35 @@
-"""Decides what happens when members of different generations (branches of the cluster's history) meet.
+"""Exchanges `Lineage` messages with members of other generations, and executes the decisions of `fork_rules`.
 
 Members of a new generation keep contacting the members that were left behind. Two such members exchange only join
-messages and `Lineage` messages. From these, `histories` computes whether a member has *played*: whether it holds
-play that may have been confirmed, and that the other side lacks.
-
-Generations are never merged, so one side must give up its history. There is one safety rule: **a member that has
-played leaves only when its application calls `rejoin`.** It keeps its history for as long as it takes, with or
-without a quorum. The rest is policy. If the other side has a host, a member that has not played does this:
-
-    this side           other side          this member
-    has no quorum       any                 joins the other side
-    has a host          has played          joins the other side
-    has a host          has not played      joins the other side, if `_yields` breaks the tie that way
-
-If a side has a host, but neither member can move by itself, both report that the game is split. A witness can
-neither recognize play nor give consent, so it also moves once all players that voted beside it have left.
-
-With `Settings.rejoins` off, a member only reports what it meets. To join, the member stores a plan and stops with
-`Superseded`. The move happens on its next start (`node.bootstrap.rejoin`).
+messages and `Lineage` messages, from which `histories` computes what this member would lose by moving.
 """
 
 from __future__ import annotations
 
-import math
-from collections.abc import Sequence
 from functools import partial
 from typing import NoReturn
 
 import trio
 
-from failover.errors import Refused, Superseded, UsageError
+from failover.errors import Refused, UsageError
 from failover.events import GenerationMet
 from failover.ids import Generation, LogEnd, LogIndex, MemberId, mutable
 from failover.messages import DEPARTURES_MAX, LINEAGE_MAX, Lineage, LineageWithLogEnds, LineageWithMoves
 from failover.net.peers import Peers
-from failover.node.bootstrap.rejoin import (
-    NOTE_REFUSED_BY,
-    NOTE_REJOIN,
-    PAST_GENERATIONS_MAX,
-    REJOIN_CODEC,
-    REJOIN_CONTACTS_MAX,
-    Rejoin,
-)
+from failover.node.bootstrap.rejoin import NOTE_REFUSED_BY
 from failover.node.membership.peer_directory import PeerDirectory
+from failover.node.recovery import fork_rules, leaving
+from failover.node.recovery.fork_rules import Comparison, MeetingFacts, MeetingTimers, Report, Side
 from failover.node.recovery.generations import Generations
-from failover.node.recovery.histories import Comparison, Histories
+from failover.node.recovery.histories import Histories
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
-from failover.raft.core import Core
-from failover.state.log_records import Ancestor, TermEnd
 
 ANNOUNCE_INTERVAL_S = 1.0
 EXPIRY_S = 5.0
 """A peer that has sent no `Lineage` for this many seconds no longer counts as running."""
 OLDER_LIBRARY_S = 1.5
 """A peer counts as having an older library if it has sent no `LineageWithLogEnds` within this many seconds."""
-UNKNOWN_S = 3.0
-"""How long a side gets to elect a host, or to find out that it has not played, before a split is reported.
-
-Witnesses and members with library version 0.2 never find out.
-"""
-OUTAGE_S = 5.0
-"""How long a member waits for its quorum before it leaves a side on which other members may have played."""
-SPLIT_S = 10.0
-"""Two sides that are still running after this many seconds are reported as split, whichever should have moved."""
 
 
 @mutable
@@ -73,28 +39,21 @@ class _Meeting:
     theirs: Lineage
     began_at: float
     heard_at: float
-    both_run_since: float = math.inf
-    have_both_run: bool = False
-    blocked_since: float = math.inf
-    """Since when a side has had a host without either member being able to join the other by itself."""
+    timers: MeetingTimers = MeetingTimers()
     is_joining: bool = False
     """Whether the peer has asked to join this member's generation since it last reported its own."""
-    sent: tuple[bool, bool | None] | None = None
-    """The values of `has_host` and `has_played` that the peer was last sent."""
+    sent: Side | None = None
+    """What the peer was last sent about this side."""
     reported: GenerationMet | None = None
 
     @property
     def generation(self) -> Generation:
         return self.theirs.line[0].generation
 
-    @property
-    def they_played(self) -> bool | None:
-        return self.theirs.has_played if isinstance(self.theirs, LineageWithMoves) else None
-
 
 @ki_protected
 class GenerationMeetings:
-    """Exchanges `Lineage` messages with other generations, and applies the rule in the module docstring."""
+    """Tracks the peers in other generations with which this member can connect as a member."""
 
     def __init__(self, context: NodeContext, directory: PeerDirectory, generations: Generations) -> None:
         self._context, self._directory, self._generations = context, directory, generations
@@ -104,7 +63,7 @@ class GenerationMeetings:
         if self._refused_by:  # try again on the next start
             self._engine.writer.run(partial(context.storage.set_note, NOTE_REFUSED_BY, b""), lambda _: None)
         self._meetings: dict[MemberId, _Meeting] = {}
-        self._no_quorum_since = math.inf
+        self._no_quorum_since: float | None = None
 
     def is_relative(self, sender: MemberId) -> bool:
         """Return whether `sender` is a current or former member. No other peer can be in another generation."""
@@ -142,7 +101,7 @@ class GenerationMeetings:
         """Send any change to the peers in other generations, report the meetings, and move if the rule says so."""
         view, now = self._engine.view, self._loop.clock()
         has_no_quorum = view.leader is None and view.quorum_loss is not None
-        self._no_quorum_since = min(self._no_quorum_since, now) if has_no_quorum else math.inf
+        self._no_quorum_since = fork_rules.held_since(self._no_quorum_since, has_no_quorum, now)
         # Peers must not learn of a new generation until its first log entry is on disk.
         if self._generations.is_switching or self._engine.is_stopped:
             return
@@ -161,7 +120,7 @@ class GenerationMeetings:
 
     def _on_absent(self, member: MemberId, meeting: _Meeting, *, is_connected: bool) -> None:
         """End a reported split, because the peer has stopped or has joined this generation."""
-        meeting.both_run_since = meeting.blocked_since = math.inf
+        meeting.timers = meeting.timers.interrupted()
         if (last := meeting.reported) is not None and last.is_split:
             self._report(meeting, GenerationMet(member, last.generation, last.index, False, False, last.name))
         if is_connected:
@@ -170,31 +129,40 @@ class GenerationMeetings:
     def _review_meeting(self, member: MemberId, meeting: _Meeting, now: float) -> None:
         """Apply the rule to one running peer."""
         comparison = self._compare(meeting, now)
-        has_host = self._has_host()
-        we_played = self._has_played(comparison)
-        if meeting.sent != (has_host, we_played):
-            meeting.sent = has_host, we_played
-            self._send(member, meeting.theirs, we_played, comparison.matched)
-
-        both_run = has_host and meeting.theirs.has_host
-        meeting.have_both_run |= both_run
-        meeting.both_run_since = min(meeting.both_run_since, now) if both_run else math.inf
-        is_blocked = _is_blocked(meeting, has_host=has_host, we_played=we_played)
-        meeting.blocked_since = min(meeting.blocked_since, now) if is_blocked else math.inf
-        if both_run and None in (we_played, meeting.they_played) and now - meeting.both_run_since < UNKNOWN_S:
-            return
-        if both_run and is_blocked:
-            meeting.blocked_since = -math.inf  # no election can resolve this, so there is nothing to wait for
-        is_split = now - meeting.blocked_since >= UNKNOWN_S or now - meeting.both_run_since >= SPLIT_S
-        name = self._directory.info(member).sanitized().name
-        index = comparison.shared.index
-        self._report(
-            meeting, GenerationMet(member, meeting.generation, index, meeting.theirs.has_host, is_split, name)
-        )
-
-        is_due = self._is_safe_to_leave(comparison) and self._should_join(meeting, we_played, now)
-        if is_due and self._stop_if_log_ends_at(comparison.end):
+        facts = self.facts_about(meeting.theirs, comparison)
+        decision = fork_rules.decide(facts, meeting.timers, now)
+        meeting.timers = decision.timers
+        if meeting.sent != facts.ours:
+            meeting.sent = facts.ours
+            self._send(member, meeting.theirs, facts.ours.has_played, comparison.matched)
+        if decision.report is not Report.NOT_YET:
+            name = self._directory.info(member).sanitized().name
+            index = comparison.shared.index
+            is_split = decision.report is Report.SPLIT
+            self._report(
+                meeting, GenerationMet(member, meeting.generation, index, meeting.theirs.has_host, is_split, name)
+            )
+        if decision.joins and leaving.stop_if_log_ends_at(self._engine, comparison.end):
             self._leave(meeting, comparison, attempts=1)
+
+    def facts_about(self, theirs: Lineage, comparison: Comparison) -> MeetingFacts:
+        """Collect the inputs of `fork_rules.decide`."""
+        is_witness = self._replica.is_witness
+        they_played = theirs.has_played if isinstance(theirs, LineageWithMoves) else None
+        is_allowed = self._context.settings.rejoins and theirs.line[0].generation != self._refused_by
+        no_quorum_s = None if self._no_quorum_since is None else self._loop.clock() - self._no_quorum_since
+        return MeetingFacts(
+            ours=Side(self._has_host(), fork_rules.has_played(comparison, is_witness=is_witness)),
+            theirs=Side(theirs.has_host, they_played),
+            is_safe_to_leave=fork_rules.is_safe_to_leave(
+                comparison, is_abandoned_witness=is_witness and self._have_all_voters_left()
+            ),
+            no_quorum_s=no_quorum_s,
+            may_join=is_allowed and self._can_admit(theirs),
+            yields=self._yields_to(theirs),
+            is_witness=is_witness,
+            peer_keeps_play=isinstance(theirs, LineageWithLogEnds),
+        )
 
     def _compare(self, meeting: _Meeting, now: float) -> Comparison:
         theirs = meeting.theirs
@@ -210,37 +178,14 @@ class GenerationMeetings:
                 departures += each.theirs.departures
         return self._histories.compare(theirs, committed, departures)
 
-    def _has_played(self, comparison: Comparison) -> bool | None:
-        """Return whether this side has played, or None if this member cannot tell."""
-        if self._replica.is_witness:
-            return None
-        if comparison.needs_consent:
-            return True
-        return False if comparison.is_final and comparison.is_current else None
-
-    def _is_safe_to_leave(self, comparison: Comparison) -> bool:
-        """Return whether this member may give up its history without consent."""
-        if comparison.is_final and not comparison.needs_consent:
-            return True
+    def _have_all_voters_left(self) -> bool:
         membership = self._engine.view.membership
-        if not self._replica.is_witness or membership is None:
+        if membership is None:
             return False
-        # Every committed entry was also held by one of these players, which kept it or agreed to lose it.
         return membership.all_voters - membership.witnesses <= set(self._foreign_peers())
 
-    def _should_join(self, meeting: _Meeting, we_played: bool | None, now: float) -> bool:
-        """Return whether this member, which has nothing to lose, is the one that moves."""
-        is_allowed = self._context.settings.rejoins and meeting.generation != self._refused_by
-        if not (is_allowed and meeting.theirs.has_host and self._may_join(meeting)):
-            return False
-        if self._has_host():
-            return we_played is False and (meeting.they_played is not False or self._yields_to(meeting))
-        # A witness, or a follower that lags behind, may not know that its side has played and needs its vote.
-        may_be_needed = meeting.have_both_run or self._replica.is_witness
-        return now - self._no_quorum_since >= (OUTAGE_S if may_be_needed else 0.0)
-
-    def _yields_to(self, meeting: _Meeting) -> bool:
-        return _yields(self._generations.lineage(), meeting.theirs.line)
+    def _yields_to(self, theirs: Lineage) -> bool:
+        return fork_rules.yields(self._generations.lineage(), theirs.line)
 
     def _foreign_peers(self) -> tuple[MemberId, ...]:
         return self._engine.with_peers(lambda peers, _: peers.of_other_generations)
@@ -284,11 +229,9 @@ class GenerationMeetings:
 
     # --- moving ---
 
-    def _may_join(self, meeting: _Meeting) -> bool:
+    def _can_admit(self, theirs: Lineage) -> bool:
         """Return False if this would be a return to an earlier generation, and the peer is too old to allow it."""
-        return (
-            isinstance(meeting.theirs, LineageWithMoves) or meeting.generation not in self._generations.visited()
-        )
+        return isinstance(theirs, LineageWithMoves) or theirs.line[0].generation not in self._generations.visited()
 
     def _met_in(self, generation: Generation) -> dict[MemberId, _Meeting]:
         """Return the peers that can admit this member to `generation`, with the most recently heard first."""
@@ -307,7 +250,7 @@ class GenerationMeetings:
                 "not met any of its members; wait for a GenerationMet event"
             )
         meeting = next(iter(met.values()))
-        if not self._may_join(meeting):
+        if not self._can_admit(meeting.theirs):
             raise Refused(
                 "cannot return to that game: this member has already belonged to that generation, and its members "
                 "run an older version of the library; update them, or join with a ticket and a new storage file"
@@ -317,7 +260,7 @@ class GenerationMeetings:
         if (has_host and self._is_given_up(generation, now)) or self._generations.is_leaving:
             return  # if the other side gave up first, this game is the one that remains
         # If both sides stop at once, neither finds a host. One gives up first, resumes, and admits the other.
-        is_persistent = meeting.theirs.has_host and (not has_host or self._yields_to(meeting))
+        is_persistent = meeting.theirs.has_host and (not has_host or self._yields_to(meeting.theirs))
         self._engine.stop()
         self._leave(meeting, self._compare(meeting, now), attempts=2 if is_persistent else 1)
 
@@ -328,64 +271,18 @@ class GenerationMeetings:
         is_running = any(each.theirs.has_host and not each.is_joining for each in recent)
         return not is_running and any(each.is_joining for each in recent)
 
-    def _stop_if_log_ends_at(self, end: TermEnd) -> bool:
-        """Stop the engine, unless the heartbeat thread has accepted entries that the decision did not cover."""
-
-        def stop(core: Core, now: float) -> bool:
-            is_unchanged = TermEnd(core.log.last_term, core.log.last_index) == end
-            if is_unchanged:
-                self._engine.stop()
-            return is_unchanged
-
-        return self._engine.with_core(stop)
-
     def _leave(self, meeting: _Meeting, comparison: Comparison, *, attempts: int) -> None:
-        """Store a plan to join the peer's generation, and then stop the member with `Superseded`.
-
-        The engine must have stopped already. Otherwise, it could confirm a move while the plan is being written.
-        """
-        generation = meeting.generation
-        visited = sorted(self._generations.visited(), key=lambda each: (each != generation, each))
-        contacts = self._met_in(generation)
-        plan = Rejoin(
-            generation=generation,
-            left=self._engine.generation,
-            end=comparison.end,
-            fork_index=comparison.shared.index,
-            moves_after=comparison.matched if comparison.has_moves else None,
-            has_play=comparison.has_play or not comparison.is_final,
-            been=tuple(visited[:PAST_GENERATIONS_MAX]),
-            contacts=tuple(map(self._directory.info, contacts))[:REJOIN_CONTACTS_MAX],
+        contacts = self._met_in(meeting.generation)
+        plan = leaving.plan_rejoin(
+            self._generations,
+            meeting.generation,
+            comparison,
+            [self._directory.info(each) for each in contacts],
             is_by_request=any(isinstance(each.theirs, LineageWithMoves) for each in contacts.values()),
             attempts=attempts,
         )
-        self._generations.is_leaving = True
-        error = Superseded(
-            "this member stopped in order to move to another branch of the cluster's history (generation "
-            f"{generation.hex()[:6]}); open the same storage file again to finish rejoining"
-        )
-        note = partial(self._context.storage.set_note, NOTE_REJOIN, REJOIN_CODEC.encode(plan))
-        self._engine.writer.run(note, lambda _: self._context.lifecycle.stop(error))
-
-
-def _is_blocked(meeting: _Meeting, *, has_host: bool, we_played: bool | None) -> bool:
-    """Return whether a side has a host, but play keeps the other side's member from joining it."""
-    if has_host and meeting.theirs.has_host:
-        return we_played is not False and meeting.they_played is not False
-    if has_host:
-        # A peer with an older library gives up its play whenever it has no quorum.
-        return isinstance(meeting.theirs, LineageWithLogEnds) and meeting.they_played is True
-    return meeting.theirs.has_host and we_played is True
+        leaving.leave(self._context, self._generations, plan)
 
 
 def _outline(event: GenerationMet) -> tuple[Generation, bool, bool]:
     return event.generation, event.has_host, event.is_split
-
-
-def _yields(mine: Sequence[Ancestor], theirs: Sequence[Ancestor]) -> bool:
-    """Break the tie between two sides that are both willing to move. Exactly one of the two gets True.
-
-    The side that has forked more often moves. It usually has fewer members, so a majority is not disturbed.
-    """
-    ranks = [(len(line[:LINEAGE_MAX]), line[0].generation) for line in (mine, theirs)]
-    return ranks[0] > ranks[1]

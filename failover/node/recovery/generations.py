@@ -14,7 +14,7 @@ therefore starts a generation atomically, under the engine's lock. It appends th
 queued messages, and switches the network layer to the new id. `begin` also reports which data is known to be lost.
 If committed entries would be lost, `begin` raises an error unless `accept_loss` is set.
 
-`generation_meetings` describes what happens when members of different generations meet.
+`fork_rules` decides what happens when members of different generations meet.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Works out what this member would lose by giving up its history for that of a peer in another generation.
 
-This module is the safety half of `generation_meetings`. It divides the local log into three ranges:
+`fork_rules` decides from the result. This module divides the local log into three ranges:
 
     1 ........ matched | ........ confirmable | ........ last index
     the peer's side      may have been           never confirmed through
@@ -16,39 +16,13 @@ from collections.abc import Collection, Sequence
 from failover.ids import LogEnd, LogIndex, MemberId, immutable
 from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
 from failover.node.bootstrap.history_notes import OWN_TERMS_MAX
+from failover.node.recovery.fork_rules import Comparison
 from failover.node.recovery.generations import Generations
 from failover.node.runtime.context import NodeContext
 from failover.raft.core import Core, LogReader
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.state.log_records import Ancestor, TermEnd
-
-
-@immutable
-class Comparison:
-    """How this member's log relates to a peer's history."""
-
-    end: TermEnd
-    """The last entry of the local log. The comparison says nothing about later entries."""
-    shared: Ancestor
-    """The newest generation that both histories have."""
-    matched: LogIndex
-    """The index up to which the two logs are known to match."""
-    has_moves: bool
-    """Whether any play follows `matched`, even if it was never confirmed."""
-    has_play: bool
-    """Whether play that may have been confirmed follows `matched`."""
-    is_loss_accepted: bool
-    """Whether an administrator has agreed to give up all of that play."""
-    is_final: bool
-    """False while the peer holds some of this member's play in entries that its leader could still overwrite."""
-    is_current: bool
-    """Whether this member has caught up with its own generation, so that the result holds for its whole side."""
-
-    @property
-    def needs_consent(self) -> bool:
-        """Whether only an explicit `rejoin` may give up this history."""
-        return self.has_play and not self.is_loss_accepted
 
 
 @immutable

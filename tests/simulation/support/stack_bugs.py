@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 import trio
 
@@ -129,12 +131,14 @@ def host_does_not_check_its_lease(patch: pytest.MonkeyPatch) -> None:
 
 def side_without_a_quorum_gives_up(patch: pytest.MonkeyPatch) -> None:
     """After five seconds without a quorum, a member joins any side that has a host, as in version 0.3.0."""
-    is_safe = GenerationMeetings._is_safe_to_leave
+    facts_about = GenerationMeetings.facts_about
 
-    def is_safe_or_paused(self, comparison):
-        return is_safe(self, comparison) or self._loop.clock() - self._no_quorum_since >= 5.0
+    def safe_if_paused(self, theirs, comparison):
+        facts = facts_about(self, theirs, comparison)
+        is_paused = (facts.no_quorum_s or 0.0) >= 5.0
+        return replace(facts, is_safe_to_leave=facts.is_safe_to_leave or is_paused)
 
-    patch.setattr(GenerationMeetings, "_is_safe_to_leave", is_safe_or_paused)
+    patch.setattr(GenerationMeetings, "facts_about", safe_if_paused)
 
 
 def unapplied_moves_do_not_count(patch: pytest.MonkeyPatch) -> None:
