@@ -26,6 +26,7 @@ from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.player.requests import send_command
 from failover.rooms.protocol.commands import AnnounceGateway
+from failover.rooms.protocol.creator import public_id_for
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
 
@@ -149,7 +150,7 @@ class GatewayServer:
         while True:
             addresses = self._addresses
             if member.state.room.gateways.get(member.id) != addresses or not member.state.room.guest_code:
-                await send_command(member, AnnounceGateway(addresses, *self._new_id_and_code()))
+                await send_command(member, AnnounceGateway(addresses, public_id_for(member.id), self._new_code()))
                 link.notifier.notify()
                 await trio.sleep(RETRY_S)
             with trio.move_on_after(ADDRESS_POLL_S):
@@ -177,10 +178,9 @@ class GatewayServer:
             url.on_listening(origin_of(addresses[-1]), "")
         return tuple(dict.fromkeys(addresses))
 
-    def _new_id_and_code(self) -> tuple[str, str]:
+    def _new_code(self) -> str:
         entropy = self._surroundings.entropy
-        code = "".join(CODE_LETTERS[int.from_bytes(entropy(4)) % len(CODE_LETTERS)] for _ in range(CODE_LENGTH))
-        return entropy(8).hex(), code
+        return "".join(CODE_LETTERS[int.from_bytes(entropy(4)) % len(CODE_LETTERS)] for _ in range(CODE_LENGTH))
 
     async def _print_url(self, url: GuestUrl) -> None:
         """Show the address or its problem unless the program does, so that setting `guests` is enough."""

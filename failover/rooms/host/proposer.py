@@ -82,7 +82,7 @@ class Proposer:
     ) -> None:
         self._schema = schema
         self._host = host
-        self._referee = Referee(schema, log.on_bug, live=live)
+        self._referee = Referee(schema, log.on_bug, live=live, earliest_member=lambda: member_presence(host)[0].id)
         self._log = log
         self._ticker = Ticker(schema)
         self._must_stop_clock = is_resuming and schema.game.stop_clock_on_resume

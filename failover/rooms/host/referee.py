@@ -14,6 +14,7 @@ from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import OUTDATED, Answer, Outcome
 from failover.rooms.protocol.commands import MALFORMED, Command, HostCommand, OwnerCommand, PlayerCommand
+from failover.rooms.protocol.creator import is_creator
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.calls import GameCaller, OnBug, log_bug
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
@@ -31,15 +32,23 @@ class Referee:
 
     Args:
         checks_places: Whether a newcomer can be refused for lack of a place. `LocalRoom` admits everyone.
+        earliest_member: Returns the id of the member that has been in the cluster longest.
     """
 
     def __init__(
-        self, schema: Schema, on_bug: OnBug = log_bug, *, live: LiveSource = dict, checks_places: bool = True
+        self,
+        schema: Schema,
+        on_bug: OnBug = log_bug,
+        *,
+        live: LiveSource = dict,
+        checks_places: bool = True,
+        earliest_member: Callable[[], bytes] = bytes,
     ) -> None:
         self._schema = schema
         self._on_bug = on_bug
         self._live = live
         self._checks_places = checks_places
+        self._earliest_member = earliest_member
 
     def run(
         self,
@@ -77,6 +86,8 @@ class Referee:
 
     def _dispatch(self, draft: Draft, command: Command, sender: bytes | None) -> object:
         """Run a command, and return the value of its answer."""
+        if isinstance(command, commands.Ban):
+            self._protect_creator(draft.room, draft.room.find(command.player_id), draft.player(sender))
         if isinstance(command, PlayerCommand):
             return _run_player_command(draft, command, draft.player(sender))
         if isinstance(command, HostCommand):
@@ -97,6 +108,15 @@ class Referee:
             case _:
                 assert_never(command)
         return None
+
+    def _protect_creator(self, room: RoomState, person: Player | None, sender: Player) -> None:
+        """Anyone on the LAN can become an owner of a listed room with guests, by joining as a screen."""
+        if person is None or not (room.is_listed and room.public_id and sender.is_owner):
+            return
+        # A screen could also take a seat first, and would then outrank a creator who only watches.
+        is_protected = sender.id in room.watchers or person.is_connected
+        if is_protected and is_creator(room, person.id, self._earliest_member()):
+            raise InvalidMove(f"You cannot remove {person.name}, who created this listed room.")
 
     def _run_batch(self, draft: Draft, batch: commands.Batch, sender: bytes | None) -> list[Outcome]:
         """Run at least one move, and then as many as fit. Each is accepted or rejected on its own."""

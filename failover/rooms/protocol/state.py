@@ -138,7 +138,7 @@ class RoomState:
     gateways: dict[bytes, tuple[str, ...]] = field(default_factory=dict)
     """The addresses, as "IP:PORT", at which each member serves guests."""
     public_id: str = ""
-    """Identifies the room to browsers. It is not a secret."""
+    """Identifies the room to browsers, and its creator to hosts (see `creator`). It is not a secret."""
     guest_code: str = ""
     """The secret in `Room.url`. A kick clears it, and the first member to notice supplies a new one."""
     types: str = ""
