@@ -195,6 +195,8 @@ class GenerationMet(_Event):
     """
     name: str = ""
     """The other member's display name."""
+    is_verified: bool = True
+    """False if a room has found the member by a code, but has no proof that it is from the same game."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)

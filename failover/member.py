@@ -79,6 +79,7 @@ class Member(Generic[View]):
         self._node = node
         self._parts = parts = node.parts
         self._lifecycle = parts.lifecycle
+        self._search = parts.search
         self._settings = parts.context.settings
         self._reader = EventReader(parts.context.events)
 
@@ -541,7 +542,8 @@ class Member(Generic[View]):
             Closed: This member is closed.
         """
         self._lifecycle.check_open()
-        self._parts.meetings.rejoin(generation)
+        if not self._search.answers.rejoin(generation):
+            self._parts.meetings.rejoin(generation)
 
     async def remove(self, member: MemberId) -> None:
         """Permanently remove another member. The cluster ignores all further messages from that member.

@@ -315,6 +315,41 @@ class LineageWithLogEnds(LineageWithMoves):
 
 
 @immutable
+class Inquiry:
+    """Asks for the sender's standing in the recipient's generation, over a joiner's connection."""
+
+    generation: Generation
+    """The sender's own generation."""
+
+
+class Standing(IntEnum):
+    """What a generation knows about a key."""
+
+    MEMBER = 1
+    """The key has a seat, even if `continue_alone` has left it behind."""
+    REMOVED = 2
+    UNKNOWN = 3
+    UNDECIDED = 4
+    """The responder is catching up, or a membership change for the key is in flight."""
+
+
+@immutable
+class InquiryAnswer:
+    """The response to an `Inquiry`."""
+
+    standing: Annotated[int, Range(1, 4)]
+    """The recipient's `Standing`."""
+    name: Name
+    """The sender's display name."""
+    proofs: Annotated[tuple[Key, ...], MaxSize(SECRETS_MAX)]
+    """A `membership_proof` for each version of the secrets that the sender has."""
+    is_unverified: bool
+    """Whether the sender has joined a host that it could not verify, so that its key vouches for nothing."""
+    lineage: LineageWithLogEnds | None
+    """None while the sender is catching up."""
+
+
+@immutable
 class PresenceReport:
     """The leader's list of connected and disconnected members, sent to subscribed followers when it changes.
 
@@ -399,6 +434,7 @@ class DiskFailing:
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending}
     | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves, LineageWithLogEnds}
+    | {Inquiry, InquiryAnswer}
 )
 
 ONE_WAY_KINDS: frozenset[type] = frozenset(
@@ -441,5 +477,7 @@ WIRE = Codec(
         86: RejoinAccepted,
         87: LineageWithLogEnds,
         88: DiskFailing,
+        89: Inquiry,
+        90: InquiryAnswer,
     }
 )

@@ -37,7 +37,7 @@ from failover.net.peer.unreliable_rate import UnreliableRate
 from failover.net.relay import protocol as relay_protocol
 from failover.net.relay.client import RelayClient
 from failover.net.relay.names import RelayName
-from failover.net.secrets import SECRETS_MAX, Secrets
+from failover.net.secrets import SECRETS_MAX, Credentials, Secrets
 from failover.net.transfers.protocol import SNAPSHOT_SIZE_MAX, MemorySink, OpenSink, SnapshotSource
 
 __all__ = ["Peers", "Secrets"]
@@ -244,6 +244,20 @@ class Peers:
         active = self.path_to(member)
         return active if isinstance(active, Address) else None
 
+    def address_of_joiner(self, joiner: MemberId) -> Address | None:
+        """Like `address_of`, for a peer that is connected as a joiner."""
+        peer = self._responder.joiners.get(joiner)
+        active = peer.paths.active if peer is not None else None
+        return active if isinstance(active, Address) else None
+
+    def candidate_addresses(self, member: MemberId) -> tuple[Address, ...]:
+        """Return the addresses at which a member is being tried, beginning with the one that worked last."""
+        peer = self._members.get(member)
+        if peer is None:
+            return ()
+        addresses = filter(None, (self.address_of(member), *peer.addresses.known, *peer.addresses.claimed))
+        return tuple(dict.fromkeys(addresses))[:ADDRESSES_MAX]
+
     def receives_exit_notice(self, member: MemberId) -> bool:
         """Return whether the path to a member can carry an exit notice: it is direct, or via the relay server."""
         path = self.path_to(member)
@@ -288,6 +302,14 @@ class Peers:
         request.
         """
         self._responder.invites = dict(invites)
+
+    def set_retired_entry_keys(self, keys: Iterable[bytes]) -> None:
+        """Also accept these entry keys. Like any entry key, they admit no peer by themselves."""
+        self._responder.set_retired_entry_keys(keys)
+
+    def set_known_keys(self, members: Iterable[MemberId]) -> None:
+        """Set the peers that may connect as joiners without an invite."""
+        self._responder.known_keys = frozenset(members)
 
     def set_open_sink(self, open_sink: OpenSink) -> None:
         """Set the callback that creates a `SnapshotSink` to store each incoming snapshot."""
@@ -452,22 +474,27 @@ class Peers:
     # Joining.
 
     def connect_as_joiner(
-        self, contact: MemberId, addresses: tuple[Address, ...], invite: tuple[bytes, bytes] | None, now: float
+        self, contact: MemberId, addresses: tuple[Address, ...], credentials: Credentials | None, now: float
     ) -> None:
         """Start a handshake with `contact`, a member of the cluster that this process wants to join.
 
-        `invite` is the ticket's invite, as `(id, secret)`. Pass None if this member is moving to another branch of
-        the cluster's history, because such a move needs no invite.
-
-        The handshake is authenticated with the ticket's `entry_key`, a key that all members share. `self.secrets`
-        must already contain that key. For a new joiner, `self.secrets` contains nothing else.
+        Without `credentials`, the handshake uses this member's own secrets, as for a move to another generation.
         """
         peer = self._contacts.get(contact)
         if peer is None:
             peer = self._contacts[contact] = Peer(self._context, contact, PeerRole.CONTACT, addresses)
-        peer.initiator.invite = invite
+        peer.initiator.credentials = credentials
         peer.initiator.wanted_at = now
         peer.initiator.start(now)
+
+    def is_contact_connected(self, contact: MemberId) -> bool:
+        """Return whether this member is connected to `contact` as a joiner."""
+        return contact in self._contacts and self._contacts[contact].is_connected
+
+    def disconnect_contact(self, contact: MemberId) -> None:
+        """Close this member's connection to `contact` as a joiner, if it has one."""
+        if (peer := self._contacts.pop(contact, None)) is not None:
+            peer.close()
 
     def send_as_joiner(self, contact: MemberId, message: object, now: float) -> None:
         """Send a message from this joiner to the member that it contacted. It must fit in one datagram."""

@@ -1,10 +1,10 @@
-"""The keys that all members share."""
+"""The keys that all members share, and those with which a joiner connects."""
 
 from __future__ import annotations
 
 from typing import Annotated
 
-from failover.encoding.bounds import Range
+from failover.encoding.bounds import MaxSize, Range
 from failover.ids import SecretKey, immutable
 
 SECRETS_MAX = 4
@@ -34,3 +34,25 @@ class Secrets:
 
     def __repr__(self) -> str:
         return f"Secrets(version={self.version})"
+
+
+@immutable
+class Credentials:
+    """What a member presents in place of the `psk` when it connects as a joiner."""
+
+    invite_id: Annotated[bytes, MaxSize(16)]
+    invite_secret: Annotated[bytes, MaxSize(32)]
+    entry_key: bytes | None = None
+    """A ticket's entry key, or None for the member's own."""
+
+    def __repr__(self) -> str:
+        return "Credentials()"
+
+
+KNOWN_KEY = Credentials(b"\xff" * 16, bytes(32))
+"""Stands in for an invite if the responder knows the initiator's key, which alone authenticates the handshake."""
+
+
+def entry_key_only(entry_key: bytes) -> Secrets:
+    """Return `Secrets` for a joiner's handshake, which needs only an entry key. The other fields are zeros."""
+    return Secrets(0, SecretKey(bytes(32)), SecretKey(entry_key))

@@ -32,11 +32,13 @@ from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import Presence
 from failover.node.recovery.divergence import DivergenceCheck
+from failover.node.recovery.game_search import GameSearch
 from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.recovery.snapshots import Snapshots
 from failover.node.recovery.stall_watch import StallWatch
+from failover.node.recovery.standings import Standings
 from failover.node.requests.client import RequestClient
 from failover.node.requests.reads import ReadBarriers
 from failover.node.requests.unreliable import UnreliableMessages
@@ -168,6 +170,10 @@ class Components:
             list_networks=self.own_address.list_networks,
             missing_voters=lambda: self.host_changes.missing_voters(self.links.reachable),
             name_of=lambda member: self.directory.info(member).sanitized().name,
+        )
+        self.standings = Standings(context, self.directory, self.meetings, self.joiners)
+        self.search = GameSearch(
+            context, startup, self.directory, self.generations, self.meetings, lan_bind_address(real)
         )
 
         # Components for running the server function and handling host migration.

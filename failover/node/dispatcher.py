@@ -17,7 +17,11 @@ from failover.messages import (
     DigestReport,
     DiskFailing,
     Farewell,
+    Inquiry,
+    InquiryAnswer,
     Introduction,
+    JoinAccepted,
+    JoinRefused,
     JoinRequest,
     KeyedAsk,
     Lineage,
@@ -226,21 +230,27 @@ class Dispatcher:
             parts.server.changes.on_member_without_host(member)
 
     def on_joiner_message(self, sender: MemberId, message: object) -> None:
-        """Route a message from a peer that is not currently a member of this cluster.
-
-        The message is either a join request, or a `Lineage` from a member of another generation (branch of the
-        cluster's history).
-        """
-        if isinstance(message, JoinRequest):
-            if isinstance(message, RejoinRequest):
-                self._components.meetings.on_rejoin_request(sender)
-            self._components.joiners.on_request(sender, message)
-        elif isinstance(message, Lineage) and self._components.meetings.is_relative(sender):
-            self._components.meetings.on_lineage(sender, message)
-        # Drop all other messages. Examples are a late response to this member's own join request, and a message
-        # about forked history (`Lineage`) from a peer that was never a member.
-        else:
-            self._components.engine.counters["guest: message not allowed"] += 1
+        """Route a message that has arrived over a joiner's connection, or from another generation."""
+        parts = self._components
+        is_asked = parts.search.is_inquiring(sender)
+        match message:
+            case JoinRequest():
+                if isinstance(message, RejoinRequest):
+                    parts.meetings.on_rejoin_request(sender)
+                parts.joiners.on_request(sender, message)
+            case Lineage() if parts.meetings.is_relative(sender):
+                parts.meetings.on_lineage(sender, message)
+            case Inquiry():
+                parts.standings.on_inquiry(sender, message)
+                parts.search.on_inquiry(sender)
+            case InquiryAnswer() if is_asked:
+                parts.search.answers.on_answer(sender, message)
+            case JoinAccepted() if is_asked:
+                parts.search.answers.on_accepted(sender, message)
+            case JoinRefused() if is_asked:
+                parts.search.answers.on_refused(sender)
+            case _:  # such as a late response, or a `Lineage` from a peer that was never a member
+                parts.engine.counters["guest: message not allowed"] += 1
 
     def _on_departed_message(self, sender: MemberId, message: object) -> None:
         if isinstance(message, AskIntroduction):
@@ -255,7 +265,4 @@ class Dispatcher:
             # The peer's report is out of date. This member has already applied the log up to `index`, and is still
             # in the cluster.
             return
-        if not parts.lifecycle.was_removed:
-            self._emit(MemberLeft(self._me, cluster_info.name_of(self._me) if cluster_info is not None else ""))
-        parts.lifecycle.was_removed = True
-        parts.lifecycle.stop(None)
+        parts.context.stop_as_removed()

@@ -30,6 +30,11 @@ def key_of(code: str) -> str:
     return letters.translate(_LOOKALIKES)[-CODE_LETTERS:]
 
 
+def is_ticket(code: str) -> bool:
+    """Return whether the player has typed a ticket rather than a short code."""
+    return key_of(code).startswith(TICKET_PREFIX)
+
+
 def is_same_name(one: str, other: str) -> bool:
     """Return whether two names differ only in case, surrounding spaces and Unicode normalization."""
     return _folded(one) == _folded(other)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from failover import Outage
+from failover.node.recovery.interruption import describe_unverified
 
 
 @dataclass(frozen=True)
@@ -206,8 +207,12 @@ class Split:
     """The names of the players in the other game. The event is repeated if they change."""
     can_rejoin: bool = True
     """False while the other game is paused, and so cannot admit this player. The event is repeated on a change."""
+    is_verified: bool = True
+    """False if the player has entered the other game's code, but nothing proves that it continues this game."""
 
     def __str__(self) -> str:
+        if not self.is_verified:
+            return describe_unverified(self.others[0])
         if not self.can_rejoin:
             return (
                 f"The game has split: {' and '.join(self.others)}'s copy has moves that yours lacks, and is "

@@ -46,6 +46,7 @@ class RoomMachine:
 
     version = PROTOCOL_VERSION
     waits_for_former_members = True
+    searches_for_game = True
 
     def __init__(self, schema: Schema, on_bug: OnBug = log_bug) -> None:
         self._schema = schema

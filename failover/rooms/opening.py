@@ -89,7 +89,8 @@ def join_room(
     """Join a room, and block until this player is in it. The other arguments are those of `create_room`.
 
     If a player of this name was in the room on this computer and has not left, they get their seat back. Every
-    code and ticket that the room has had while it was open on this computer works for that.
+    code and ticket that the room has had while it was open on this computer works for that, and so do its
+    current ones. If the saved room has moves that the running game lacks, it opens and emits `Split`.
 
     Args:
         code: The room's `code` or `ticket`, or the `code` of an item from `list_rooms`.

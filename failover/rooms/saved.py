@@ -91,8 +91,9 @@ def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedR
 
     Args:
         game: Your `Game` subclass.
-        given_up: List the copies with moves that were given up for another copy instead, as with `Room.rejoin`.
-            Resuming one turns it into an ordinary saved room, with a new code.
+        given_up: List the copies with moves that were given up for another copy instead, as with `Room.rejoin`,
+            and those from which the player was kicked. Resuming one turns it into an ordinary saved room, with a
+            new code.
     """
     schema_of(game)
     if given_up:

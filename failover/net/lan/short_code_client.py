@@ -84,6 +84,7 @@ class CodeClient:
         call: Broadcasts a datagram to the LAN.
         now: The start time of the search.
         search_s: How long to search while no exchange is unfinished.
+        nonce: The nonce of the discovery queries. By default, it is random.
     """
 
     def __init__(
@@ -95,6 +96,7 @@ class CodeClient:
         call: Callable[[bytes], None],
         now: float,
         search_s: float = SEARCH_S,
+        nonce: bytes | None = None,
     ) -> None:
         self.counters: Counter[str] = Counter()
         self.ticket: str | None = None
@@ -106,7 +108,7 @@ class CodeClient:
         self._broadcast = call
         self._began = self._query_at = now
         self._search_s = search_s
-        self._nonce = entropy(NONCE_SIZE)
+        self._nonce = nonce or entropy(NONCE_SIZE)
         self._trials: dict[Address, _Trial] = {}
 
     def __repr__(self) -> str:

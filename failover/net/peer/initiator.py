@@ -18,6 +18,7 @@ from failover.net.datagram import VERSION
 from failover.net.peer.context import NetContext
 from failover.net.peer.paths import Paths
 from failover.net.rate_limit import TokenBucket
+from failover.net.secrets import Credentials, entry_key_only
 
 ATTEMPTS_MAX = 4
 """How many recent handshake attempts are remembered per peer.
@@ -116,8 +117,13 @@ class HandshakeInitiator:
         """
         self.deadline = INFINITE
         """When the next handshake attempt is due, or infinity if no handshake is in progress."""
-        self.invite: tuple[bytes, bytes] | None = None
-        """The invite that this process presents to join a cluster, as `(id, secret)`, or None if it has none."""
+        self.credentials: Credentials | None = None
+        """What this process presents as a joiner, or None if it connects as a member."""
+
+    @property
+    def _has_ticket(self) -> bool:
+        """Whether the peer's addresses come from a ticket, rather than from the peer's own claims."""
+        return self.credentials is not None and self.credentials.entry_key is not None
 
     @property
     def is_running(self) -> bool:
@@ -196,7 +202,7 @@ class HandshakeInitiator:
         from its ticket.
         """
         paths, addresses = self._paths, self._paths.addresses
-        claimed = addresses.candidates(self._context.addresses) if self.invite is None else list(addresses.known)
+        claimed = list(addresses.known) if self._has_ticket else addresses.candidates(self._context.addresses)
         active = () if paths.active is None else (paths.active,)
         # Rotate the list on each retry, so that every address is eventually tried even if the limits allow only a
         # few per attempt.
@@ -220,7 +226,7 @@ class HandshakeInitiator:
         # bytes received from it.
         if not is_claimed:
             return path is not None and path.try_charge(handshake.HANDSHAKE_SIZE, now)
-        if self.invite is not None:
+        if self._has_ticket:
             return True
         context = self._context
         self._claimed = self._claimed or TokenBucket(CLAIMED_PER_S, CLAIMED_BURST, now)
@@ -236,7 +242,9 @@ class HandshakeInitiator:
         context = self._context
         secrets = context.secrets[self._tries % len(context.secrets)]
         context.attempt_number += 1
-        invite_id, psk = self.invite or (handshake.NO_INVITE, secrets.psk)
+        credentials = self.credentials or Credentials(handshake.NO_INVITE, secrets.psk)
+        if credentials.entry_key is not None:
+            secrets = entry_key_only(credentials.entry_key)
         payload = handshake.InitiationPayload(
             incarnation=context.incarnation,
             previous_incarnation=context.previous_incarnation,
@@ -245,7 +253,7 @@ class HandshakeInitiator:
             version_max=VERSION,
             secrets_version=secrets.version,
             generation=context.generation,
-            invite_id=invite_id,
+            invite_id=credentials.invite_id,
             name=context.name,
             addresses=context.candidates(),
             seal=context.copy_detector.own.seal,
@@ -262,7 +270,7 @@ class HandshakeInitiator:
         datagram = handshake.initiation(sender_index=index, noise_message=initiator.message, key=key)
         attempt = _Attempt(
             initiator,
-            psk,
+            credentials.invite_secret,
             mac1_key=handshake.mac1_key(context.member, secrets.entry_key),
             datagram=datagram,
             cookie_key=cookies.cookie_key(self._member, secrets.entry_key),

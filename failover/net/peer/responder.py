@@ -11,7 +11,7 @@ come first, so that an attacker cannot easily cause expensive work.
    the only reply is a COOKIE datagram, which lets the sender try again.
 4. Neither the per-source rate limit nor the total rate limit is exceeded.
 5. The Noise handshake message is authentic.
-6. The sender is a member, or presents the ID of an open invite.
+6. The sender is a member, or presents the ID of an open invite, or has one of the `known_keys`.
 7. The datagram is not a replay. It carries an attempt number and the sender's *incarnation*, a number that
    increases whenever the sender restarts. This pair of numbers must be new.
 
@@ -26,7 +26,7 @@ channel is created.
 from __future__ import annotations
 
 import hmac
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from hashlib import blake2s
 
 from failover.errors import MalformedBytes
@@ -47,12 +47,17 @@ from failover.net.crypto.handshake_limits import HandshakeLimits, LoadDetector, 
 from failover.net.datagram import VERSION
 from failover.net.peer.context import NetContext, PeerRole
 from failover.net.peer.peer import Peer
-from failover.net.secrets import Secrets
+from failover.net.rate_limit import TokenBucket
+from failover.net.secrets import KNOWN_KEY, Secrets, entry_key_only
 
 PROVISIONAL_TOTAL_MAX = 64
 JOINERS_MAX = 16
 SEEN_MAX = 1024
 """How many handshake initiations are remembered by their MAC, so that rejecting a replay costs only a lookup."""
+RETIRED_CHECKS_PER_S = 100.0
+"""How many initiations are checked against the retired entry keys, so that an outsider's flood stays cheap."""
+
+_MacKeys = list[tuple[Secrets, blake2s]]
 
 
 @immutable
@@ -82,7 +87,11 @@ class HandshakeResponder:
         `joiners` is full, an admitted joiner can be evicted to make room for a new joiner.
         """
         self.invites: dict[bytes, bytes] = {}
-        self._keys: list[tuple[Secrets, blake2s]] = []
+        self.known_keys: Collection[MemberId] = ()
+        """The peers that may connect as joiners with `KNOWN_KEY` in place of an invite."""
+        self._retired_keys: _MacKeys = []
+        self._retired_checks = TokenBucket(RETIRED_CHECKS_PER_S, RETIRED_CHECKS_PER_S, 0.0)
+        self._keys: _MacKeys = []
         """Each version of the cluster's secrets, paired with a hash object that is keyed for that version.
 
         The hash objects verify the first MAC (mac1) of incoming handshake initiations.
@@ -95,10 +104,17 @@ class HandshakeResponder:
 
     def set_secrets(self) -> None:
         """Recompute the keys that verify handshake MACs. Call this whenever the cluster's secrets change."""
-        context = self._context
-        self._keys = [
-            (each, blake2s(key=handshake.mac1_key(context.member, each.entry_key), digest_size=16))
-            for each in context.secrets
+        self._keys = self._mac_keys(self._context.secrets)
+
+    def set_retired_entry_keys(self, keys: Iterable[bytes]) -> None:
+        """See `Peers.set_retired_entry_keys`."""
+        current = {each.entry_key for each in self._context.secrets}
+        self._retired_keys = self._mac_keys(entry_key_only(key) for key in keys if key not in current)
+
+    def _mac_keys(self, secrets: Iterable[Secrets]) -> _MacKeys:
+        member = self._context.member
+        return [
+            (each, blake2s(key=handshake.mac1_key(member, each.entry_key), digest_size=16)) for each in secrets
         ]
 
     def initiation_received(self, datagram: bytes, source: AnyAddress, now: float) -> None:
@@ -120,7 +136,9 @@ class HandshakeResponder:
         if mac1 in self._seen:
             return "seen before"
         digest = handshake.body_digest(datagram)
-        secrets = self._secrets_of(digest, mac1)
+        secrets = self._secrets_of(self._keys, digest, mac1)
+        if secrets is None and self._retired_keys and self._retired_checks.take(now):
+            secrets = self._secrets_of(self._retired_keys, digest, mac1)
         if secrets is None:
             return "wrong mac1"
         is_at_its_address = self._has_valid_mac2(datagram, digest, mac1, source, now)
@@ -137,13 +155,13 @@ class HandshakeResponder:
             del self._seen[next(iter(self._seen))]
         return self._read(datagram, secrets, source, now, is_at_its_address=is_at_its_address)
 
-    def _secrets_of(self, digest: bytes, mac1: bytes) -> Secrets | None:
+    def _secrets_of(self, keys: _MacKeys, digest: bytes, mac1: bytes) -> Secrets | None:
         """Return the version of the cluster's secrets that produced `mac1`, or None if no version matches.
 
         This method copies hash objects that already contain the key. Copying is twice as fast as creating a new
         keyed hash object for each datagram.
         """
-        for secrets, keyed in self._keys:
+        for secrets, keyed in keys:
             mac = keyed.copy()
             mac.update(digest)
             if hmac.compare_digest(mac.digest(), mac1):
@@ -254,6 +272,8 @@ class HandshakeResponder:
             )
             return "unknown secret epoch" if psk is None else (peer, psk)
         secret = self.invites.get(payload.invite_id)
+        if payload.invite_id == KNOWN_KEY.invite_id and static in self.known_keys:
+            secret = KNOWN_KEY.invite_secret
         if secret is None or static == self._context.member:
             return "invite not open"
         joiner = self.joiners.get(static)
@@ -271,14 +291,13 @@ class HandshakeResponder:
     def _make_room(self) -> bool:
         """Make room for another joiner if necessary, and return whether there is room.
 
-        When `joiners` is full, one entry is evicted if possible. A joiner can be evicted if it has already become
+        When `joiners` is full, one entry is evicted if possible. A joiner can be evicted if it is or has been
         a member, or if it has not completed its handshake.
         """
         if len(self.joiners) < JOINERS_MAX:
             return True
-        over = (
-            key for key, joiner in self.joiners.items() if key in self._admitted or not joiner.channels.confirmed
-        )
+        admitted = {*self._admitted, *self.known_keys}
+        over = (key for key, joiner in self.joiners.items() if key in admitted or not joiner.channels.confirmed)
         idle = next(over, None)
         if idle is None:
             return False

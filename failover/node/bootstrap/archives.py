@@ -86,9 +86,9 @@ def is_empty(storage: Storage) -> bool:
     return storage.snapshot_meta() is None and not storage.load().entries
 
 
-def archive_storage(path: Path, entropy: Entropy) -> None:
-    """Write an archive of a storage file that is not open. Its history counts as having play."""
-    with closing(SqliteStorage(path)) as storage:
+def archive_storage(source: Storage | Path, path: Path, entropy: Entropy) -> None:
+    """Write an archive of a storage that no member is using, next to its file `path`. It counts as having play."""
+    with closing(SqliteStorage(source) if isinstance(source, Path) else source) as storage:
         known = known_cluster(storage)
         if known is not None and not is_empty(storage):
             write_archive(storage, next_path(path, known.generation, has_play=True), known.generation, entropy)
@@ -107,7 +107,7 @@ def write_archive(source: Storage, path: Path, left: Generation, entropy: Entrop
         retry_if_locked(partial(temporary.replace, path))
         sync_directory(path.parent)
     except OSError as error:
-        raise StorageFailed(f"cannot write {path}, the game that rejoining gives up: {error.strerror}") from error
+        raise StorageFailed(f"cannot write {path}, the archive of the game: {error.strerror}") from error
     finally:
         with suppress(OSError):
             temporary.unlink(missing_ok=True)

@@ -2,7 +2,8 @@
 
 The copy keeps the member's id, because games assign seats by it. A plain copy would therefore vote twice, or be
 refused as an old backup. So the cluster's id and all its secrets are replaced, and the log gets one more entry, as
-if the member had continued alone. None of this needs the application's state machine.
+if the member had continued alone. None of this needs the application's state machine. If the member was removed,
+the copy ends before that, so that it can still be continued.
 
 The replacements depend only on the originals and on the generation. If several players open their copies of one
 game, they are therefore forks of one cluster, and the usual rule brings them together.
@@ -12,11 +13,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import takewhile
 
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
-from failover.ids import GENERATION_SIZE, ClusterId, Generation, LogIndex, SecretKey, Term
+from failover.ids import GENERATION_SIZE, ClusterId, Generation, LogIndex, MemberId, SecretKey, Term
 from failover.messages import WIRE, JoinAccepted
 from failover.net.secrets import Secrets
 from failover.node.bootstrap.history_notes import term_ends
@@ -25,24 +27,28 @@ from failover.node.runtime.surroundings import Entropy
 from failover.raft.effects import Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
+from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
     RECORDS,
     TERMS_MAX,
     Ancestor,
     Founding,
+    MemberInfo,
     NewGeneration,
     NewSecrets,
     OpenInvite,
+    RemoveMember,
     SystemCommand,
     TermEnd,
+    Versions,
     is_app_command,
 )
 from failover.state.replica import Replica
 from failover.state.snapshot_format import framed, unframed_untrusted
 from failover.state.snapshot_tables import CLUSTER_AT, dump_cluster_info, read_untrusted
 from failover.state.state_machine import WitnessMachine
-from failover.storage.contract import Storage
+from failover.storage.contract import Storage, Stored
 
 
 def copy_detached(source: Storage, target: Storage, generation: Generation, entropy: Entropy) -> None:
@@ -50,19 +56,48 @@ def copy_detached(source: Storage, target: Storage, generation: Generation, entr
     identity = source.identity()
     assert identity is not None
     stored = source.load()
+    kept = takewhile(lambda entry: not _removes(entry, identity.member), stored.entries)
+    stored = replace(stored, entries=tuple(kept))
     keys = _Keys(generation)
     target.found(replace(identity, cluster=ClusterId(keys.derive(identity.cluster))), stored.hard_state)
     if stored.snapshot is not None:
-        target.save_snapshot(stored.snapshot, keys.in_snapshot(source.read_snapshot()), replaces_log=True)
+        target.save_snapshot(
+            stored.snapshot, keys.in_snapshot(source.read_snapshot(), identity.member), replaces_log=True
+        )
     snapshot_index = stored.snapshot.last_index if stored.snapshot else 0
     entries = tuple(keys.in_entry(entry) for entry in stored.entries if entry.index > snapshot_index)
     target.write((Write(number=1, entries=entries),))
 
     for key in (NOTE_KIND, NOTE_APPLICATION):
         target.set_note(key, source.get_note(key) or b"")
-    replica = fork_stored(target, term_ends(stored), entropy)
+    replica = fork_stored(target, _terms_of_copy(stored, target), entropy)
     # A member's requests are ignored if its incarnation is lower than that of its earlier requests.
     target.begin_incarnation(replica.client_sessions.session_of(identity.member))
+
+
+def _terms_of_copy(stored: Stored, target: Storage) -> list[TermEnd]:
+    """Return the copy's terms, and any earlier ones that only the source's log still shows."""
+    own = term_ends(target.load())
+    return [*own, *(each for each in term_ends(stored) if each.term < own[-1].term)]
+
+
+def _removes(entry: Entry, member: MemberId) -> bool:
+    if entry.membership is None or not entry.command:
+        return False
+    record = RECORDS.decode_untrusted(entry.command)
+    if not isinstance(record, SystemCommand):
+        return False
+    action = ACTIONS.decode_untrusted(record.action)
+    return isinstance(action, RemoveMember) and action.member == member
+
+
+def _readmitted(info: ClusterInfo, member: MemberId) -> ClusterInfo:
+    """Undo a member's removal. The member publishes its name and addresses again when it starts."""
+    if member not in info.departed:
+        return info
+    unnamed = MemberInfo(member, "", (), Versions(info.version, info.version, info.level))
+    departed = tuple(each for each in info.departed if each != member)
+    return replace(info, members=info.members | {member: unnamed}, departed=departed)
 
 
 def fork_stored(storage: Storage, terms: Sequence[TermEnd], entropy: Entropy) -> Replica:
@@ -121,9 +156,9 @@ class _Keys:
             record = replace(record, action=ACTIONS.encode(action))
         return Entry(entry.index, entry.term, RECORDS.encode(record), entry.membership)
 
-    def in_snapshot(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
+    def in_snapshot(self, chunks: Iterator[bytes], member: MemberId) -> Iterator[bytes]:
         tables, first = unframed_untrusted(chunks)
-        info = read_untrusted(tables).cluster_info
+        info = _readmitted(read_untrusted(tables).cluster_info, member)
         info = replace(
             info,
             cluster=ClusterId(self.derive(info.cluster)),

@@ -13,7 +13,7 @@ import trio
 
 from failover.encoding.displayed_text import displayed_reason
 from failover.errors import MalformedBytes, NotAdmitted, StorageCorrupt, Unreachable
-from failover.ids import SecretKey, fingerprint, mutable
+from failover.ids import fingerprint, mutable
 from failover.messages import (
     WIRE,
     JoinAccepted,
@@ -24,7 +24,7 @@ from failover.messages import (
     RejoinRequest,
 )
 from failover.net.peers import Peers
-from failover.net.secrets import SECRETS_MAX, Secrets
+from failover.net.secrets import SECRETS_MAX, Credentials, Secrets, entry_key_only
 from failover.net.tickets import Contact, Ticket
 from failover.node.bootstrap.join_diagnosis import describe_no_response
 from failover.node.bootstrap.storage_copies import storage_copied_error
@@ -116,7 +116,8 @@ class JoinClient:
         self.peers.set_secrets((joiner_secrets(ticket),))
         self.request = replace(self.request, invite=ticket.invite_id)
         try:
-            accepted = await self.ask(ticket.contacts, (ticket.invite_id, ticket.invite_secret), self.request)
+            credentials = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
+            accepted = await self.ask(ticket.contacts, credentials, self.request)
             assert isinstance(accepted, JoinAccepted)
         except Unreachable as error:
             if known is None:
@@ -129,14 +130,13 @@ class JoinClient:
         return accepted
 
     async def ask(
-        self, contacts: Sequence[Contact], invite: tuple[bytes, bytes] | None, request: JoinRequest
+        self, contacts: Sequence[Contact], credentials: Credentials | None, request: JoinRequest
     ) -> JoinAccepted | RejoinAccepted:
         """Send `request` to all contacts, and retransmit it until this member is admitted or refused.
 
         Args:
-            contacts: the cluster members to ask. They must accept the newest cluster secrets in `self.peers`,
-                because the handshake uses those secrets.
-            invite: the ticket's invite, as `(id, secret)`. A current or former member can pass None.
+            contacts: the cluster members to ask.
+            credentials: what to present in the handshake, or None for this member's own secrets.
             request: the request. The result is a `RejoinAccepted` exactly if this is a `RejoinRequest`.
 
         Raises:
@@ -146,7 +146,7 @@ class JoinClient:
             Unreachable: no contact responded, or the request was neither granted nor refused in time.
         """
         for contact in contacts:
-            self.peers.connect_as_joiner(contact.member, contact.addresses, invite, self._clock())
+            self.peers.connect_as_joiner(contact.member, contact.addresses, credentials, self._clock())
         try:
             answer = await self._wait_for_decision(contacts, request)
         finally:
@@ -240,13 +240,20 @@ def known_cluster(storage: Storage) -> JoinAccepted | None:
     return known
 
 
+def store_secrets(storage: Storage, secrets: tuple[Secrets, ...]) -> None:
+    """Replace the secrets with which a member connects on its next start."""
+    known = known_cluster(storage)
+    assert known is not None
+    storage.set_note(NOTE_CLUSTER, WIRE.encode(replace(known, secrets=secrets)))
+
+
 def joiner_secrets(ticket: Ticket) -> Secrets:
     """Return the `Secrets` that a joiner uses until it is admitted.
 
     The result holds the ticket's `entry_key`, which authenticates the joiner's handshakes. Members drop any
     handshake that is not authenticated. The other fields are placeholders, filled with zeros.
     """
-    return Secrets(0, SecretKey(bytes(32)), SecretKey(ticket.entry_key))
+    return entry_key_only(ticket.entry_key)
 
 
 def ticket_note(ticket: Ticket) -> bytes:

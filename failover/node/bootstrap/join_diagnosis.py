@@ -12,13 +12,7 @@ from failover.net.peers import Peers
 from failover.net.sockets import Transport, UdpTransport
 from failover.net.tickets import Contact
 
-_STALE_TICKET = (
-    "the ticket is current (a ticket stops working once a member is removed, or once more than three have left "
-    "the cluster)"
-)
-"""A ticket contains one of the cluster's secret keys, and the cluster replaces its keys whenever a member leaves.
-Members ignore a joiner whose key is too old (see `net.secrets.SECRETS_MAX`).
-"""
+_STALE_TICKET = "the ticket is current (a ticket stops working once a member is removed)"
 _USE_A_RELAY = "the player who created the game must use a relay or turn on port mapping (see `failover doctor`)"
 
 

@@ -29,7 +29,7 @@ from failover.errors import MalformedBytes, NotAdmitted, StorageFailed, Unreacha
 from failover.events import Rejoined
 from failover.ids import Generation, LogEnd, LogIndex, Term, immutable
 from failover.messages import WIRE, JoinAccepted, JoinAsWitness, JoinRequest, RejoinAccepted, RejoinRequest
-from failover.net.secrets import SECRETS_MAX
+from failover.net.secrets import SECRETS_MAX, Credentials
 from failover.net.tickets import CONTACTS_MAX, Contact
 from failover.node.bootstrap.fallback import NOTE_FALL_BACK_NOW, NOTE_FALLBACK, encode_history, restore_history
 from failover.node.bootstrap.history_notes import (
@@ -67,6 +67,12 @@ NOTE_DISCARDED = "discarded"
 """The key of the metadata record that keeps a report of discarded moves until the application has received it."""
 NOTE_ONLY_COPY = "only copy"
 """The key of the metadata record that names this member's latest archive, until it has the new game."""
+NOTE_UNVERIFIED = "unverified"
+"""The key of the metadata record that marks a history which came from a host that this member could not verify.
+
+That history may be forged, and may list the real members. So neither their keys nor this member's verify an answer
+to an `Inquiry` between them, which could otherwise let the forger into the real game.
+"""
 NONCE_SIZE = 16
 PAST_GENERATIONS_MAX = 64
 REJOIN_CONTACTS_MAX = 16
@@ -101,6 +107,30 @@ class Rejoin:
 
 
 @immutable
+class RejoinAsJoiner:
+    """A `Rejoin` through a contact with which this member can connect only as a joiner."""
+
+    rejoin: Rejoin
+    credentials: Credentials
+    is_newcomer: bool
+    """Whether the other generation must first admit this member with the invite."""
+    is_verified: bool
+
+    @property
+    def generation(self) -> Generation:
+        """The generation to join."""
+        return self.rejoin.generation
+
+
+@immutable
+class Stayed:
+    """The outcome of a plan that has failed, and has left the history unchanged."""
+
+    refusal: str = ""
+    """The other generation's reason, if it gave one."""
+
+
+@immutable
 class _OlderReport:
     """A `Rejoined` event as library version 0.3 stored it."""
 
@@ -110,7 +140,7 @@ class _OlderReport:
     kept_in: str
 
 
-REJOIN_CODEC = Codec({3: Rejoin})
+REJOIN_CODEC = Codec({3: Rejoin, 4: RejoinAsJoiner})
 """Older libraries wrote the types 1 and 2. Their plans are ignored, because they may lack the player's consent."""
 _REPORT_CODEC = Codec({1: _OlderReport, 2: Rejoined})
 
@@ -125,10 +155,10 @@ def stored_report(storage: Storage) -> Rejoined | None:
     return cast(Rejoined, report)
 
 
-def stored_rejoin(storage: Storage) -> Rejoin | None:
+def stored_rejoin(storage: Storage) -> Rejoin | RejoinAsJoiner | None:
     """Return the stored plan to move this member to another branch of the cluster's history.
 
-    `GenerationMeetings` writes the plan. Returns None if there is no plan, or if it cannot be decoded.
+    `recovery.leaving` writes the plan. Returns None if there is no plan, or if it cannot be decoded.
     """
     note = storage.get_note(NOTE_REJOIN)
     if not note:
@@ -139,25 +169,25 @@ def stored_rejoin(storage: Storage) -> Rejoin | None:
         # The plan cannot be corrupt, because the storage has verified its checksums. A different version of the
         # library must have written it. Ignore the plan and resume as usual.
         return None
-    assert isinstance(found, Rejoin)
+    assert isinstance(found, Rejoin | RejoinAsJoiner)
     return found
 
 
 async def rejoin(
     join_client: JoinClient,
-    plan: Rejoin,
+    stored: Rejoin | RejoinAsJoiner,
     storage: Storage,
     known: JoinAccepted,
     *,
     machine: object,
     entropy: Entropy,
     is_group: bool,
-) -> tuple[JoinAccepted, Rejoined] | None:
-    """Join the generation (branch of the cluster's history) that `plan` names, and discard the local log.
+) -> tuple[JoinAccepted, Rejoined] | Stayed:
+    """Join the generation (branch of the cluster's history) that a plan names, and discard the local log.
 
     Returns:
-        The new generation's secrets and members, and the `Rejoined` event to emit. Returns None if the members
-        listed in the plan are unreachable, or if they are no longer in that generation.
+        The new generation's secrets and members, and the `Rejoined` event to emit. Returns `Stayed` if the
+        members listed in the plan are unreachable, or if they are no longer in that generation.
 
     Raises:
         NotAdmitted: the other generation, to which this member has never belonged, refused it.
@@ -169,10 +199,12 @@ async def rejoin(
     # old branch of the history and may commit new entries there. Retrying the move on a later start would discard
     # those entries.
     storage.set_note(NOTE_REJOIN, b"")
+    as_joiner = stored if isinstance(stored, RejoinAsJoiner) else None
+    plan = stored.rejoin if isinstance(stored, RejoinAsJoiner) else stored
     contacts = [Contact(each.member, each.parsed_addresses(), ()) for each in plan.contacts]
-    contacts = [each for each in contacts if each.addresses][:CONTACTS_MAX]
+    contacts = [each for each in contacts if each.addresses or as_joiner][:CONTACTS_MAX]
     if not contacts or known.generation != plan.left or not _covers_log(plan, storage):
-        return None
+        return Stayed()
     request = join_client.request
     if plan.is_by_request:
         is_witness, was_member = isinstance(request, JoinAsWitness), plan.generation in plan.been
@@ -180,22 +212,22 @@ async def rejoin(
             entropy(NONCE_SIZE), request.name, request.addresses, request.versions, is_witness, was_member
         )
     try:
-        answer = await _ask(join_client, contacts, request, plan.attempts)
+        answer = await _ask(join_client, contacts, request, plan.attempts, as_joiner)
     except NotAdmitted as error:
-        if plan.generation not in plan.been:
+        if plan.generation not in plan.been and as_joiner is None:
             raise
         log.warning(
             "cannot return to the other game, whose host may need a newer version of the library: %s", error
         )
         storage.set_note(NOTE_REFUSED_BY, plan.generation)
-        return None
+        return Stayed(str(error))
     except Unreachable:
         log.warning(
             "cannot move to branch %s of the cluster's history because it has no reachable host; staying on "
             "the current branch",
             plan.generation.hex()[:6],
         )
-        return None
+        return Stayed()
     if isinstance(answer, JoinAccepted):  # the memberships up to the fork are the ones that list this member
         answer = RejoinAccepted(b"", Term(0), LogIndex(plan.fork_index + 1), answer)
     accepted = answer.accepted
@@ -205,11 +237,12 @@ async def rejoin(
             "on the current branch",
             plan.generation.hex()[:6],
         )
-        return None
+        return Stayed()
     versions.check(join_client.request.versions, accepted.version, accepted.level)
     report = save_history(storage, plan, machine, entropy)
     # Each generation numbers its secrets on its own, so this member's newer versions mean nothing in the other.
-    older = [each for each in known.secrets if each.version < accepted.secrets[-1].version]
+    is_verified = as_joiner is None or as_joiner.is_verified
+    older = [each for each in known.secrets if is_verified and each.version < accepted.secrets[-1].version]
     accepted = replace(accepted, secrets=(*accepted.secrets, *older)[:SECRETS_MAX])
     join_client.peers.set_secrets(accepted.secrets)
     before = storage.load().hard_state
@@ -225,6 +258,8 @@ async def rejoin(
         NOTE_TERMS: None,
         NOTE_ONLY_COPY: os.fsencode(Path(report.archive).name),
     }
+    if not is_verified:
+        notes[NOTE_UNVERIFIED] = b"1"
     # A partial download must not replace the fallback, and a custom storage may hold only small records.
     if report.archive and not is_group and not _is_downloading(storage):
         notes[NOTE_FALLBACK] = encode_history(storage)
@@ -256,8 +291,20 @@ def _covers_log(plan: Rejoin, storage: Storage) -> bool:
 
 
 async def _ask(
-    join_client: JoinClient, contacts: Sequence[Contact], request: JoinRequest, attempts: int
+    join_client: JoinClient,
+    contacts: Sequence[Contact],
+    request: JoinRequest,
+    attempts: int,
+    as_joiner: RejoinAsJoiner | None,
 ) -> JoinAccepted | RejoinAccepted:
+    if as_joiner is not None:
+        credentials = as_joiner.credentials
+        if as_joiner.is_newcomer:
+            # `request` must still follow, because the generation may have forgotten an earlier stay.
+            await join_client.ask(
+                contacts, credentials, replace(join_client.request, invite=credentials.invite_id)
+            )
+        return await join_client.ask(contacts, credentials, request)
     for _ in range(attempts - 1):
         with suppress(Unreachable):
             return await join_client.ask(contacts, None, request)

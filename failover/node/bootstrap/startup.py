@@ -38,7 +38,7 @@ from failover.node.bootstrap.join_client import (
     ticket_for_refresh,
     ticket_note,
 )
-from failover.node.bootstrap.rejoin import fall_back_if_asked, rejoin, stored_rejoin, stored_report
+from failover.node.bootstrap.rejoin import Stayed, fall_back_if_asked, rejoin, stored_rejoin, stored_report
 from failover.node.bootstrap.relay_choice import RelayOptions, choose_relay, store_relay
 from failover.node.bootstrap.storage_copies import NOTE_INCARNATIONS, mark_copy, read_incarnations, refuse_copy
 from failover.node.discovery.dns_cache import DnsCache
@@ -97,6 +97,13 @@ class StartupState:
     """The relays that the application named. `peers.relay_server` is the one in use, which may be another."""
     is_group: bool = False
     """Whether the member was opened with a `Group`."""
+    rejoin_failure: Stayed | None = None
+    """Set if the member tried to move to another generation during this startup, and failed."""
+
+
+def searches_for_game(machine: object) -> bool:
+    """Return whether the application runs `recovery.game_search`, which then handles a resumed member's ticket."""
+    return getattr(machine, "searches_for_game", False) is True
 
 
 def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
@@ -264,7 +271,8 @@ async def open_identity(
     if start.ticket is None and storage.get_note(NOTE_CLUSTER) is None:
         _create_cluster(storage, identity, info, start.promise_ceiling_s, surroundings.entropy)
     fall_back_if_asked(storage, surroundings.entropy)
-    known, rejoined = known_cluster(storage), None
+    known = known_cluster(storage)
+    outcome = None
     has_joined = known is None
     relay, is_relay_kept = await choose_relay(
         start.relay, start.ticket, storage, transport.transport, surroundings
@@ -279,7 +287,7 @@ async def open_identity(
     with _mark_if_copied(storage, peers):
         async with _resolving_relay(peers, surroundings):
             if known is not None:
-                known, rejoined = await _resume(join_client, start, storage, known, surroundings)
+                known, outcome = await _resume(join_client, start, storage, known, surroundings)
             else:
                 assert start.ticket is not None, "without a ticket, a cluster was created above"
                 known = await _join(join_client, start.ticket, storage, None, surroundings)
@@ -287,6 +295,7 @@ async def open_identity(
         store_relay(storage, relay)
     peers.set_generation(known.generation)
     peers.set_members({other.member: other.parsed_addresses() for other in known.members})
+    rejoined = outcome if isinstance(outcome, Rejoined) else None
     has_joined |= rejoined is not None
     if rejoined is None or not rejoined.kept_in:
         rejoined = stored_report(storage) or rejoined
@@ -301,6 +310,7 @@ async def open_identity(
         rejoined,
         start.relay.named,
         start.is_group,
+        outcome if isinstance(outcome, Stayed) else None,
     )
 
 
@@ -334,7 +344,7 @@ async def _resume(
     storage: Storage,
     known: JoinAccepted,
     surroundings: Surroundings,
-) -> tuple[JoinAccepted, Rejoined | None]:
+) -> tuple[JoinAccepted, Rejoined | Stayed | None]:
     """Resume an existing member.
 
     If the storage holds a plan to move to another branch of the cluster's history, this function attempts the
@@ -342,9 +352,10 @@ async def _resume(
     secrets.
 
     Returns a pair. The first item holds the cluster's secrets and members. The second item is the `Rejoined` event
-    to emit, or None if the member did not move.
+    to emit, `Stayed` if the move failed, or None if there was no plan.
     """
     join_client.peers.set_generation(known.generation)
+    stayed = None
     if (plan := stored_rejoin(storage)) is not None:
         outcome = await rejoin(
             join_client,
@@ -355,12 +366,14 @@ async def _resume(
             entropy=surroundings.entropy,
             is_group=start.is_group,
         )
-        if outcome is not None:
+        if not isinstance(outcome, Stayed):
             return outcome
-    refresh_ticket = ticket_for_refresh(start.ticket, known, storage) if start.ticket is not None else None
-    if refresh_ticket is None:
-        return known, None
-    return await _join(join_client, refresh_ticket, storage, known, surroundings), None
+        stayed = outcome
+    if start.ticket is None or searches_for_game(start.machine):
+        return known, stayed
+    if (ticket := ticket_for_refresh(start.ticket, known, storage)) is not None:
+        known = await _join(join_client, ticket, storage, known, surroundings)
+    return known, stayed
 
 
 async def _join(

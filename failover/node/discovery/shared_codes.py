@@ -40,6 +40,7 @@ from failover.net.lan import short_code_text
 from failover.net.lan.lan_sockets import LanSockets
 from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX, TITLE_SIZE_MAX
 from failover.net.tickets import Ticket
+from failover.node.discovery.code_queries import QueryFilter
 from failover.node.discovery.short_codes import check_lan_permission, preload, sanitize_title
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
@@ -96,7 +97,8 @@ class Invitation:
     """The reason why `Member.keep_invitation` could not open a short code. If this is set, `code` is ""."""
 
 
-def _code_of(ticket: Ticket) -> str:
+def code_of(ticket: Ticket) -> str:
+    """Return the short code for a ticket's invite."""
     derive = short_code_text.from_secret if ticket.relay is None else short_code_text.internet_code
     return derive(ticket.invite_secret)
 
@@ -182,6 +184,7 @@ class SharedCodes:
         """The code that this member opened last, even if it has expired. None after `close`."""
         self._newest: tuple[_Code, Invitation] | None = None
         self._added = trio.lowlevel.ParkingLot()
+        self._queries = QueryFilter(context)
         self._is_stopped = False
         self.dropped: Counter[str] = Counter()
         """The counts of dropped datagrams, by reason."""
@@ -213,7 +216,7 @@ class SharedCodes:
         code = _Code(ticket.invite_id, self._me, uses, self._clock() + valid_s, title)
         self._activate(code, ticket)
         self._own = code
-        return _code_of(ticket)
+        return code_of(ticket)
 
     def restore(self, invite: OpenInvite, valid_s: float, *, is_listed: bool) -> None:
         """Open and serve the code of an existing invite, unless it is closed or this member has a copy of it.
@@ -341,7 +344,7 @@ class SharedCodes:
         if code is None or ticket is None:
             self._newest = None
         else:
-            self._newest = code, Invitation(_code_of(ticket), ticket.text(), code.listed_title)
+            self._newest = code, Invitation(code_of(ticket), ticket.text(), code.listed_title)
 
     def _add(self, code: _Code) -> None:
         if len(self._codes) >= CODES_MAX:
@@ -517,7 +520,8 @@ class SharedCodes:
                     server.uses, server.title = min(code.uses, invite.uses), code.listed_title
                     # Handle only one datagram per loop iteration. Each datagram may take milliseconds to process,
                     # and the member must be able to send heartbeats in between.
-                    if (datagram := sockets.receive_nowait()) is not None:
+                    datagram = sockets.receive_nowait()
+                    if datagram is not None and self._queries.allows(datagram[0], now):
                         server.datagram_received(*datagram, now)
                     server.tick(now)
                     self.dropped.update(server.counters)

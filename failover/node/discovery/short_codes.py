@@ -147,11 +147,11 @@ async def redeem_code(
     slot, letters = short_code_text.split(code)
     await preload(world)
     if slot is None:
-        return await _ticket_from_lan(letters, bind, world)
+        return await ticket_from_lan(letters, bind, world)
     if relays and transport is not None:
         return await _ticket_from_anywhere(slot, letters, bind, relays, transport, world)
     try:
-        return await _ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
+        return await ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
     except Unreachable as error:
         if str(error) == LAN_DENIED:
             raise
@@ -184,7 +184,7 @@ async def _ticket_from_anywhere(
         # The relay goes first, because a search on the LAN is a wrong guess for every other game there.
         await trio.sleep(LAN_DELAY_S)
         with suppress(Unreachable, PortInUse):
-            ticket = await _ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
+            ticket = await ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
             nursery.cancel_scope.cancel()
 
     async with open_unwrapping_nursery() as nursery:
@@ -195,7 +195,9 @@ async def _ticket_from_anywhere(
     return ticket
 
 
-async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_s: float | None = None) -> str:
+async def ticket_from_lan(
+    letters: str, bind: str, world: Surroundings, search_s: float | None = None, nonce: bytes | None = None
+) -> str:
     """Look up a code on the LAN. `search_s` replaces the usual time after which the search gives up."""
     from failover.net.lan.short_code_client import SEARCH_S, CodeClient  # noqa: PLC0415
 
@@ -207,6 +209,7 @@ async def _ticket_from_lan(letters: str, bind: str, world: Surroundings, search_
         call=rendezvous.call,
         now=world.clock(),
         search_s=search_s or SEARCH_S,
+        nonce=nonce,
     )
     try:
         while seeker.ticket is None and world.clock() < seeker.over_at - CLOCK_SLACK_S:

@@ -49,7 +49,7 @@ class Joiners:
         if isinstance(request, RejoinRequest):
             self._forward(joiner, request)
         elif cluster_info is not None and joiner in cluster_info.members:
-            self._accept(joiner, cluster_info)
+            self.accept(joiner, cluster_info)
         elif cluster_info is not None and joiner in cluster_info.former:
             self._forward(joiner, request)  # a member that was left behind needs no invite
         elif not self._context.loop.with_peers(lambda peers, _: peers.holds_invite(joiner, request.invite)):
@@ -94,7 +94,7 @@ class Joiners:
         else:
             cluster_info = self._context.replica.cluster_info
             if cluster_info is not None and joiner in cluster_info.members:
-                self._accept(joiner, cluster_info)
+                self.accept(joiner, cluster_info)
         finally:
             del self._pending[joiner]
 
@@ -113,14 +113,15 @@ class Joiners:
             assert context.replica.cluster_info is not None
             term, index = context.loop.engine.view.term, context.replica.applied_index
             wrap = partial(RejoinAccepted, request.invite, term, index)
-            self._accept(info.member, context.replica.cluster_info, wrap)
+            self.accept(info.member, context.replica.cluster_info, wrap)
 
-    def _accept(
+    def accept(
         self,
         joiner: MemberId,
         cluster_info: ClusterInfo,
         wrap: Callable[[JoinAccepted], object] = lambda answer: answer,
     ) -> None:
+        """Send the current secrets and members to a joiner that is a member."""
         answer = JoinAccepted(
             cluster_info.secrets[:1],
             cluster_info.generation,

@@ -22,8 +22,9 @@ from failover.net.secrets import SECRETS_MAX, Secrets
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, CONTACTS_MAX, Contact, Ticket
 from failover.node.bootstrap.join_client import NOTE_CLUSTER
 from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
-from failover.node.bootstrap.startup import StartupState
+from failover.node.bootstrap.startup import StartupState, searches_for_game
 from failover.node.discovery.dns_cache import DnsCache
+from failover.node.membership.entry_keys import EntryKeys
 from failover.node.membership.peer_merge import Addresses, PeerSources, candidate_addresses, merge_peers
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
@@ -85,6 +86,7 @@ class PeerDirectory:
         self._cluster_info_seen: ClusterInfo | None = None
         self._active_seen: dict[MemberId, MemberInfo] = {}
         self._secrets_seen: tuple[Secrets, ...] = ()
+        self.entry_keys = EntryKeys(context)
         self._members_seen: dict[MemberId, Addresses] = {}
         self._departures = Departures(loop.clock)
         self.former: list[MemberId] = []
@@ -172,6 +174,9 @@ class PeerDirectory:
         self._cluster_info_seen, self._active_seen = cluster_info, active
         invites = {invite.invite: invite.secret for invite in cluster_info.invites.values()}
         self._loop.with_peers(lambda peers, _: peers.set_invites(invites))
+        if searches_for_game(self._replica.machine):
+            keys = (*cluster_info.members, *cluster_info.former, *cluster_info.departed)
+            self._loop.with_peers(lambda peers, _: peers.set_known_keys(keys))
         if cluster_info.generation != self._engine.generation:
             # This member has switched to a new generation (branch of the cluster's history). It has not applied
             # the new generation's first entry yet, so `cluster_info` still describes the old generation. Do not
@@ -186,6 +191,14 @@ class PeerDirectory:
         )
         note = partial(self._set_note, NOTE_CLUSTER, WIRE.encode(known))
         self._engine.writer.run(note, lambda _: None)
+
+    @property
+    def current_info(self) -> ClusterInfo | None:
+        """The replicated metadata, or None while it predates this member's stored log, admission or generation."""
+        info = self._replica.cluster_info
+        if info is not None and info is self._cluster_info_seen and info.generation == self._engine.generation:
+            return info
+        return None
 
     def _peer_sources(self, cluster_info: ClusterInfo | None) -> PeerSources:
         view = self._engine.view
@@ -231,7 +244,7 @@ class PeerDirectory:
         self.retry(info.member)
 
     def add_secrets(self, secrets: Secrets) -> None:
-        """Start using newer cluster secrets, which a member of this member's `Group` has sent."""
+        """Start using newer cluster secrets, which a verified member has sent."""
         self._announced_secrets = (secrets,)
         self.sync()
 
@@ -246,10 +259,12 @@ class PeerDirectory:
         known |= {each.version: each for each in (self._stored_records.secrets if self._was_behind else ())}
         known |= {each.version: each for each in self._startup.known.secrets}
         known |= {each.version: each for each in (cluster_info.secrets if cluster_info is not None else ())}
-        newest = tuple(known[version] for version in sorted(known, reverse=True)[:SECRETS_MAX])
+        ordered = [known[version] for version in sorted(known, reverse=True)]
+        newest = tuple(ordered[:SECRETS_MAX])
         if newest != self._secrets_seen:
             self._secrets_seen = newest
             self._loop.with_peers(lambda peers, _: peers.set_secrets(newest))
+            self.entry_keys.record(ordered)
 
     def _discovered_addresses(self, info: MemberInfo) -> Addresses:
         named = self.names.addresses_of(info.parsed_names())
@@ -399,7 +414,9 @@ class PeerDirectory:
         """
         cluster_info = self._replica.cluster_info
         assert cluster_info is not None
-        others = [info for info in self._context.active_members().values() if info.member != self._id]
+        # A member that has continued alone still accepts the invite, but would admit the joiner to its own copy.
+        excluded = {self._id, *self._engine.with_peers(lambda peers, _: peers.of_other_generations)}
+        others = [info for info in self._context.active_members().values() if info.member not in excluded]
         others.sort(key=lambda info: not self.is_present(info.member))
         usable = (each for each in map(contact_of, (me, *others)) if each.addresses or each.names)
         contacts = tuple(islice(usable, CONTACTS_MAX))

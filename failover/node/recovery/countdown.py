@@ -1,7 +1,7 @@
 """Decides whether a member without a quorum counts down to continuing alone, or why it waits instead.
 
 This is policy, not safety. If only the path between two healthy computers fails, both continue, and
-`generation_meetings` keeps the moves of both. `outage_watch` gathers the facts and acts on the result.
+`fork_rules` keeps the moves of both. `outage_watch` gathers the facts and acts on the result.
 """
 
 from __future__ import annotations

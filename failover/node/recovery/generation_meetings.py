@@ -6,6 +6,7 @@ messages and `Lineage` messages, from which `histories` computes what this membe
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import NoReturn
 
@@ -69,6 +70,31 @@ class GenerationMeetings:
         """Return whether `sender` is a current or former member. No other peer can be in another generation."""
         return sender in self._directory.former or sender in self._directory.members
 
+    @property
+    def is_settled(self) -> bool:
+        """Whether this member may report its generation. Peers must not learn of one before it is on disk."""
+        return not (self._generations.is_switching or self._engine.is_stopped)
+
+    def is_in_contact(self, member: MemberId) -> bool:
+        """Return whether a peer is connected in this generation, or is reporting another one."""
+        if not (self.is_relative(member) and self._engine.is_connected(member)):
+            return False
+        return member not in self._foreign_peers() or self._is_reporting(member)
+
+    def is_meeting(self, generation: Generation) -> bool:
+        """Return whether a member of `generation` that has a host is reporting to this member."""
+        met = self._met_in(generation)
+        return any(each.theirs.has_host and self._is_reporting(member) for member, each in met.items())
+
+    def _is_reporting(self, member: MemberId) -> bool:
+        meeting = self._meetings.get(member)
+        is_recent = meeting is not None and self._loop.clock() - meeting.heard_at <= EXPIRY_S
+        return is_recent and member in self._foreign_peers()
+
+    def forget(self, member: MemberId) -> None:
+        """Treat a peer's next report as its first."""
+        self._meetings.pop(member, None)
+
     async def run(self) -> NoReturn:
         """Keep contacting the members that were left behind, and repeat this member's `Lineage`."""
         while True:
@@ -102,8 +128,7 @@ class GenerationMeetings:
         view, now = self._engine.view, self._loop.clock()
         has_no_quorum = view.leader is None and view.quorum_loss is not None
         self._no_quorum_since = fork_rules.held_since(self._no_quorum_since, has_no_quorum, now)
-        # Peers must not learn of a new generation until its first log entry is on disk.
-        if self._generations.is_switching or self._engine.is_stopped:
+        if not self.is_settled:
             return
         connected = self._foreign_peers()
         for member in connected:
@@ -195,22 +220,30 @@ class GenerationMeetings:
         leader = self._engine.view.leader
         return leader is not None and leader not in self._foreign_peers()
 
+    def own_lineage(self, member: MemberId, generation: Generation | None) -> LineageWithLogEnds:
+        """Describe this member's history to a peer in `generation`, without comparing the two."""
+        # Read the commit index first. If it were newer than `line`, it could refer to other entries.
+        committed = self._engine.with_core(lambda core, _: core.commit_index)
+        departures = self._generations.departures_from(generation) if generation else ()
+        return LineageWithLogEnds(
+            line=self._generations.lineage()[:LINEAGE_MAX],
+            has_host=self._has_host(),
+            has_played=None,
+            matched=LogIndex(0),
+            committed=committed,
+            departures=departures[-DEPARTURES_MAX:],
+            given_up=self._generations.given_up_by(member),
+        )
+
     def _send(
         self, member: MemberId, theirs: Lineage | None = None, has_played: bool | None = None, matched: int = 0
     ) -> None:
         """Send this member's lineage in each form, from the newest down to the one that the peer has used."""
-        # Read the commit index first. If it were newer than `line`, it could refer to other entries.
-        committed = self._engine.with_core(lambda core, _: core.commit_index)
-        line = self._generations.lineage()[:LINEAGE_MAX]
-        has_host = self._has_host()
-        departures = self._generations.departures_from(theirs.line[0].generation) if theirs else ()
-        given_up = self._generations.given_up_by(member)
+        own = self.own_lineage(member, theirs.line[0].generation if theirs else None)
         forms = (
-            LineageWithLogEnds(
-                line, has_host, has_played, LogIndex(matched), committed, departures[-DEPARTURES_MAX:], given_up
-            ),
-            LineageWithMoves(line, has_host, has_played, LogIndex(matched)),
-            Lineage(line, has_host),
+            replace(own, has_played=has_played, matched=LogIndex(matched)),
+            LineageWithMoves(own.line, own.has_host, has_played, LogIndex(matched)),
+            Lineage(own.line, own.has_host),
         )
 
         def send(peers: Peers, now: float) -> None:

@@ -97,6 +97,14 @@ class Interruption:
         return replace(self, outage=outage)
 
 
+def describe_unverified(name: str) -> str:
+    """Describe a split with a game whose `GenerationMet.is_verified` is false."""
+    return (
+        f"The code leads to {name}'s game, but this computer cannot verify that it continues your saved game. "
+        "Join it only if you trust the code."
+    )
+
+
 def describe_disks(others: Sequence[str]) -> str:
     """Return `Outage.problem` for the disks of these members, or for this computer's if there are none."""
     computers = " and ".join(f"{name}'s computer" for name in others) or "this computer"

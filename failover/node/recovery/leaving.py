@@ -16,6 +16,7 @@ from failover.node.bootstrap.rejoin import (
     REJOIN_CODEC,
     REJOIN_CONTACTS_MAX,
     Rejoin,
+    RejoinAsJoiner,
 )
 from failover.node.recovery.fork_rules import Comparison
 from failover.node.recovery.generations import Generations
@@ -62,7 +63,7 @@ def plan_rejoin(
     )
 
 
-def leave(context: NodeContext, generations: Generations, plan: Rejoin) -> None:
+def leave(context: NodeContext, generations: Generations, plan: Rejoin | RejoinAsJoiner) -> None:
     """Store the plan, and then stop the member with `Superseded`.
 
     The engine must have stopped already. Otherwise, it could confirm a move while the plan is being written.

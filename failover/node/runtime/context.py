@@ -9,7 +9,7 @@ from dataclasses import field
 import trio
 
 from failover.errors import Closed
-from failover.events import Stopped
+from failover.events import MemberLeft, Stopped
 from failover.ids import MemberId, immutable
 from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.main_loop import MainLoop
@@ -107,6 +107,14 @@ class NodeContext:
     """The queue of events for the application."""
     lifecycle: Lifecycle
     exit_notice: ExitNoticeSwitch = field(default_factory=ExitNoticeSwitch)
+
+    def stop_as_removed(self) -> None:
+        """Stop this member, because a peer has reported its removal."""
+        cluster_info = self.replica.cluster_info
+        if not self.lifecycle.was_removed:
+            self.events.put(MemberLeft(self.me, cluster_info.name_of(self.me) if cluster_info is not None else ""))
+        self.lifecycle.was_removed = True
+        self.lifecycle.stop(None)
 
     def active_members(self) -> dict[MemberId, MemberInfo]:
         """Return the members that receive the log, in the order in which they joined.

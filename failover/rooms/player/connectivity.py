@@ -10,6 +10,7 @@ import trio
 
 import failover
 from failover import Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
+from failover.node.recovery.game_search import GameSearch, search_of
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
@@ -33,8 +34,10 @@ class Connectivity:
         self.status = Interruption()
         self._last_met: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game, if any."""
-        self._given_up: Generation | None = None
-        """The generation in which the player has called `rejoin`, until the member has been reopened."""
+        self._has_chosen_rejoin = False
+        """Whether the player has called `rejoin`, until the member has been reopened."""
+        self._search: GameSearch
+        self._has_reported_obstacle = False
         self._is_out_of_sync = False
         """Whether `OutOfSync` has been emitted for the current member."""
 
@@ -45,10 +48,12 @@ class Connectivity:
 
     def on_opened(self, member: Member[RoomView]) -> None:
         """Handle a newly opened member, before any of its events."""
-        if self._given_up == member.status().generation:
-            reason = "The other game did not admit you, so you are still in this one."
-            self._notifier.notify(MoveRejected("rejoin", reason))
-        self._given_up = None
+        self._search = search_of(member)
+        failure = self._search.rejoin_failure
+        if failure is not None and (self._has_chosen_rejoin or failure.refusal):
+            reason = f"The other game did not admit you, so you are still in this one. {failure.refusal}"
+            self._notifier.announce(MoveRejected("rejoin", reason.strip()))
+        self._has_chosen_rejoin = False
         self._is_out_of_sync = False
         with suppress(failover.Closed):  # it may already have stopped in order to rejoin
             self._outages = member.watch_outages(continue_after_s=self._continue_after_s)
@@ -79,9 +84,8 @@ class Connectivity:
 
     async def rejoin(self, generation: Generation, member: Member[RoomView]) -> None:
         """Give up this copy of the game for that of `generation`. The member stops, and the session reopens it."""
-        own = member.status().generation
         member.rejoin(generation)
-        self._given_up = own
+        self._has_chosen_rejoin = True
 
     async def keep_pause_current(self) -> NoReturn:
         """Report a stall, and repeat `Paused` whenever the reason or the missing players change.
@@ -91,6 +95,7 @@ class Connectivity:
         changed_s = 0.0
         while True:
             await trio.sleep(PAUSE_POLL_S)
+            self._report_obstacle()
             status = self.status.with_outage(self._outage())
             may_be_ending = status.is_quorum_lost and _may_be_ending(self.status.outage, status.outage)
             changed_s = changed_s + PAUSE_POLL_S if may_be_ending else 0.0
@@ -100,7 +105,17 @@ class Connectivity:
     def _outage(self) -> Outage:
         if self._outages is None:
             return Outage()
-        return self._outages.outage
+        outage = self._outages.outage
+        if self.status.is_quorum_lost and outage.missing and _is_plain_wait(outage):
+            return replace(outage, problem=self._search.answers.obstacle)
+        return outage
+
+    def _report_obstacle(self) -> None:
+        """Emit an event too, because a copy that is running has no pause in which to show the obstacle."""
+        obstacle = self._search.answers.obstacle
+        if obstacle and not self._has_reported_obstacle:
+            self._has_reported_obstacle = True
+            self._notifier.announce(MoveRejected("rejoin", f"You cannot return, because {obstacle}."))
 
     def _set_status(self, status: Interruption) -> None:
         split_before = self._split_event()
@@ -127,7 +142,8 @@ class Connectivity:
     def _split_event(self) -> Split | SplitEnded:
         if not self.split:
             return SplitEnded()
-        return Split(tuple(each.name for each in self.split), can_rejoin=self.status.can_rejoin)
+        others = tuple(each.name for each in self.split)
+        return Split(others, can_rejoin=self.status.can_rejoin, is_verified=self.split[0].is_verified)
 
 
 def _is_plain_wait(outage: Outage) -> bool:

@@ -10,6 +10,6 @@
     save_slot.py     keeps the saved room's summary up to date
     departure.py     decides whether to keep the seat, and leaves
     arrival.py       chooses between a saved room and a new one
-    lockout.py       finds a ticket for a member that the others ignore
+    way_back.py      searches for the live game while the room is open
     session.py       runs, reopens and closes the member
 """

@@ -1,17 +1,19 @@
 """Opens a session's first member: on the saved room that the target leads to, or else on a new storage file.
 
-A seat belongs to the key in a storage file, so finding the right file is what gives a player their seat back.
+A seat belongs to the key in a storage file, so finding the right file is what gives a player their seat back. A
+saved room opens without waiting for the network, and `way_back` then finds the game that the player has asked for.
 """
 
 from __future__ import annotations
 
-from contextlib import AsyncExitStack, suppress
+from collections.abc import Collection
+from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import NamedTuple
 
 import failover
 from failover import BadTicket, Member, NotAdmitted, StorageCopied, StorageCorrupt, StorageInUse
-from failover.node.bootstrap.archives import archive_storage
+from failover.node.recovery.game_search import code_of
 from failover.rooms import codes, saved
 from failover.rooms.legacy.joining import refused_game_version
 from failover.rooms.player.link import Link
@@ -30,12 +32,22 @@ class Opened(NamedTuple):
 
     member: Member[RoomView]
     slot: SaveSlot
+    was_saved: bool
+    ticket: str | None
+    """The ticket that the player has typed, or that the code has been exchanged for."""
 
 
 class Arrival:
-    """Opens one member, which stays open until `stack` is closed. Its errors are worded for the player."""
+    """Opens one member, which stays open until `stack` is closed. Its errors are worded for the player.
 
-    def __init__(self, stack: AsyncExitStack, options: RoomOptions, link: Link) -> None:
+    Args:
+        seatless: The saved rooms whose keys the target has already turned away.
+    """
+
+    def __init__(
+        self, stack: AsyncExitStack, options: RoomOptions, link: Link, seatless: Collection[Path]
+    ) -> None:
+        self._seatless = seatless
         self._stack = stack
         self._options = options
         self._link = link
@@ -63,13 +75,12 @@ class Arrival:
         own_rooms = {
             path: summary
             for _, path, summary in saved.all_rooms(self._game, self._options.runtime.rooms_folder)
-            if codes.is_same_name(summary.name, self._options.name)
+            if codes.is_same_name(summary.name, self._options.name) and path not in self._seatless
         }
-        key = codes.key_of(code)
-        if key.startswith(codes.TICKET_PREFIX):
+        if codes.is_ticket(code):
             return await self._join_with_ticket(code, own_rooms)
         for path, summary in own_rooms.items():  # a paused room does not answer to its code, so check these first
-            if key in summary.keys:
+            if codes.key_of(code) in summary.keys:
                 return await self._open_saved(path, summary, None)
         ticket = await self._look_up(code, own_rooms)
         return await self._join_with_ticket(ticket, own_rooms)
@@ -87,7 +98,6 @@ class Arrival:
             raise
 
     async def _join_with_ticket(self, ticket: str, own_rooms: dict[Path, Summary]) -> Opened:
-        removed_from = []
         for path, summary in own_rooms.items():
             is_target = codes.key_of(ticket) in summary.keys
             # Older summaries do not identify the room, so only opening it shows whether it is the right one.
@@ -97,20 +107,26 @@ class Arrival:
             try:
                 return await self._open_saved(path, summary, ticket)
             except NotAdmitted:
-                removed_from.append(path)
+                pass  # an unfinished join or rejoin was refused, which a new key may not be
             except BadTicket:
                 pass  # the ticket is for another room
             except (StorageInUse, StorageCorrupt, StorageCopied):
                 if is_target:
                     raise
-        opened = await self._open_new(ticket)
-        for path in removed_from:
-            opened.slot.update(own_rooms[path].keys)  # these codes would otherwise lead to a dead end
-            # The player may have been removed by another copy of the game, which lacks this one's moves.
-            with suppress(failover.FailoverError):
-                archive_storage(path, self._options.surroundings.entropy)
-                saved.delete(path)
-        return opened
+        return await self._join_as_newcomer(ticket)
+
+    async def _join_as_newcomer(self, ticket: str) -> Opened:
+        try:
+            return await self._open_new(ticket)
+        except failover.Unreachable as error:
+            if ticket != self._options.code:
+                raise
+            # The players that a shared ticket names may all have left, while the others still serve its code.
+            try:
+                ticket = await failover.ticket_by_code(code_of(ticket), **self._options.for_lookup())
+            except failover.FailoverError:
+                raise error from None
+        return await self._open_new(ticket)
 
     async def _open_new(self, ticket: str | None) -> Opened:
         """Join as a new player, or create a room if there is no ticket. A failure leaves no file behind."""
@@ -132,7 +148,8 @@ class Arrival:
             if refused_by := refused_game_version(error):
                 raise NotAdmitted(version_refusal(refused_by, version)) from error
             raise
-        return Opened(member, self._new_slot(path, Summary(version, self._options.name), ticket))
+        summary = Summary(version, self._options.name).with_keys(codes.key_of(self._options.code or ""))
+        return Opened(member, self._new_slot(path, summary, ticket), was_saved=False, ticket=ticket)
 
     async def _open_saved(self, path: Path, summary: Summary, ticket: str | None) -> Opened:
         room = f"{summary.name}'s saved room {summary.code}".strip()
@@ -153,9 +170,9 @@ class Arrival:
             problem = "is damaged" if isinstance(error, StorageCorrupt) else "is a copy or an old backup"
             raise type(error)(f"{room} {problem}. To join as a new player, delete {path}") from error
         saved.set_hidden(path, False)
-        return Opened(member, self._new_slot(path, summary, ticket))
+        # The typed code is not recorded, because its game may yet turn this key away.
+        return Opened(member, self._new_slot(path, summary, ticket), was_saved=True, ticket=ticket)
 
     def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
-        """Return the slot for a room, which records the code and the ticket that have led to it."""
-        summary = summary.with_keys(codes.key_of(self._options.code or ""), codes.key_of(ticket or ""))
+        summary = summary.with_keys(codes.key_of(ticket or ""))
         return SaveSlot(path, summary, self._link, self._game.version)

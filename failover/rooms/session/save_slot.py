@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
+from failover import FailoverError
+from failover.node.bootstrap.archives import archive_storage
 from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms import codes, saved
 from failover.rooms.player.link import Link
 from failover.rooms.saved import Summary
+from failover.rooms.session.options import RoomOptions
 
 
 @ki_protected
@@ -60,6 +64,18 @@ class SaveSlot:
     def hide(self) -> None:
         """Remove the room from `saved_rooms`, but keep it for the other players."""
         saved.set_hidden(self.path, True)
+
+    def archive(self, options: RoomOptions) -> None:
+        """Turn the room into a game that was given up, once its member is closed. A failure keeps the room."""
+        self.update()
+        try:
+            archive_storage(options.runtime.storage_at(self.path), self.path, options.surroundings.entropy)
+        except FailoverError as error:
+            options.runtime.log_problem(
+                logging.WARNING, f"keeping the saved room, which cannot be archived: {error}"
+            )
+        else:
+            self.delete()
 
     def delete(self) -> None:
         """Delete the room, once its member is closed."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import enum
 import logging
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import TYPE_CHECKING, NoReturn
 
@@ -14,6 +14,7 @@ import failover
 from failover import Member, Superseded
 from failover.logs import player_logger
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.rooms.events import MoveRejected
 from failover.rooms.game import has_guests
 from failover.rooms.player.link import Link
 from failover.rooms.player.outbox import Call
@@ -22,11 +23,11 @@ from failover.rooms.protocol.commands import ListRoom
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session import departure, log_filter
 from failover.rooms.session.arrival import Arrival
-from failover.rooms.session.lockout import find_fresh_ticket
 from failover.rooms.session.members import open_room_member
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.runtime import Runtime
 from failover.rooms.session.save_slot import SaveSlot
+from failover.rooms.session.way_back import WayBack
 
 if TYPE_CHECKING:
     from failover.rooms.guests.server import GatewayServer
@@ -50,7 +51,7 @@ class SessionState(enum.Enum):
     LEFT = enum.auto()
     """The others have confirmed the player's departure, so closing deletes the saved room."""
     REMOVED = enum.auto()
-    """The member has learned that it is no longer in the cluster. The saved room is deleted too."""
+    """The member has learned that it is no longer in the cluster. The saved room is archived."""
 
 
 _CLOSING_REASONS = {
@@ -73,14 +74,13 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
         session = Session(options, nursery)
         try:
             await session.connect()
-            was_removed = session.state is SessionState.REMOVED and session.link.publisher.latest is None
-            if was_removed and options.code is not None:
-                # The saved room has just learned that its player left or was kicked, so join as a new player.
-                session = Session(options, nursery)
-                try:
-                    await session.connect()
-                except failover.Unreachable as error:
-                    raise failover.NotAdmitted("You are no longer in this room. Ask for a new code.") from error
+            seatless: list[SaveSlot] = []
+            while options.code is not None and session.has_no_seat:
+                # Only a code or ticket from after the removal can admit the player again, with another key.
+                await session.close()
+                seatless.append(session.slot)
+                session = Session(options, nursery, seatless)
+                await session.connect()
             await session.wait_for_invitations()
             if session.link.misfit is not None:
                 raise session.link.misfit
@@ -93,9 +93,13 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
 
 @ki_protected
 class Session:
-    """One stay of a player in a room. It runs in `nursery`, and uses one storage file."""
+    """One stay of a player in a room. It runs in `nursery`, and uses one storage file.
 
-    def __init__(self, options: RoomOptions, nursery: trio.Nursery) -> None:
+    Args:
+        seatless: The saved rooms that earlier sessions have tried for the same code or ticket.
+    """
+
+    def __init__(self, options: RoomOptions, nursery: trio.Nursery, seatless: Collection[SaveSlot] = ()) -> None:
         schema = options.schema
         if not options.plays and not schema.game.max_spectators and not has_guests(schema.game):
             setting = schema.qualified("max_spectators")
@@ -112,10 +116,20 @@ class Session:
         self._wants_to_leave = False
         self._stopped_by: BaseException | None = None
         """The error in the latest `Stopped` event."""
-        self._fresh_ticket: str | None = None
-        """A ticket for the next reopening; see `lockout`."""
-        self._may_be_locked_out = True
-        """False once such a ticket has been found, because a second one would not help."""
+        self._seatless = tuple(seatless)
+        self._way_back: WayBack
+        self._was_saved = False
+        self._has_ended = trio.Event()
+
+    @property
+    def has_no_seat(self) -> bool:
+        """Whether this session has opened a saved room, whose key the game has since removed."""
+        return self._was_saved and (self.state is SessionState.REMOVED or self._way_back.is_turned_away)
+
+    async def close(self) -> None:
+        """Close the room, and wait until its files are settled."""
+        self.request_close(wants_to_leave=False)
+        await self._has_ended.wait()
 
     def request_close(self, wants_to_leave: bool) -> None:
         """Start closing the room. Any thread may call this."""
@@ -127,7 +141,10 @@ class Session:
         """Open the member, and wait until the room is connected, paused or closed."""
         link = self.link
         await self._nursery.start(self._run)
-        await link.notifier.wait_until(lambda: link.publisher.latest or link.connectivity.paused)
+        await link.notifier.wait_until(lambda: not self._way_back.is_undecided)
+        await link.notifier.wait_until(
+            lambda: link.publisher.latest or link.connectivity.paused or self.has_no_seat
+        )
 
     async def wait_for_invitations(self) -> None:
         """Wait briefly for the code and the guests' URL, because programs show them right after opening."""
@@ -159,6 +176,7 @@ class Session:
         finally:
             self._settle_saved_room()
             self._close_link(reason)
+            self._has_ended.set()
 
     async def _run_members(self, task_status: trio.TaskStatus[None]) -> None:
         """Run one member after another, until the room is closed or the player is no longer in it."""
@@ -172,25 +190,41 @@ class Session:
                     scope.shield = True  # a canceled block must still send its last moves and leave
                     task_status.started()
                 else:
-                    member = await self._reopen(stack)
+                    member = await open_room_member(stack, self._options, self.link, self.slot.path, None)
                 yield member
 
         with scope:
             await failover.run_member(open_next, self._serve, self._on_event)  # this reopens to rejoin
-            if self._fresh_ticket is not None and not self._close_requested.is_set():
-                await failover.run_member(open_next, self._serve, self._on_event)
 
     async def _arrive(self, stack: AsyncExitStack) -> Member[RoomView]:
-        member, self.slot = await Arrival(stack, self._options, self.link).open()
+        try:
+            opened = await Arrival(stack, self._options, self.link, [each.path for each in self._seatless]).open()
+        except failover.Unreachable as error:
+            if self._seatless:
+                raise failover.NotAdmitted("You are no longer in this room. Ask for a new code.") from error
+            raise
+        except failover.NotAdmitted as error:
+            if self._seatless:
+                raise failover.NotAdmitted(f"You are no longer in this room. {error}") from error
+            raise
+        self.slot = opened.slot
+        self._was_saved = opened.was_saved
+        self._way_back = WayBack(self._options, self.link, opened)
         self.state = SessionState.JOINED
+        if self._seatless and not opened.was_saved:
+            self._report_new_seat()
         if self._options.listed:
             self.link.outbox.send(Call("list", ListRoom()))
-        return member
+        return opened.member
 
-    async def _reopen(self, stack: AsyncExitStack) -> Member[RoomView]:
-        ticket = self._fresh_ticket
-        self._fresh_ticket = None
-        return await open_room_member(stack, self._options, self.link, self.slot.path, ticket)
+    def _report_new_seat(self) -> None:
+        for slot in self._seatless:
+            if not slot.path.exists():
+                self.slot.update(slot.summary.keys)  # these codes would otherwise lead to a dead end
+        reason = (
+            "You were removed from this room, so you have joined as a new player. Your old game is still saved."
+        )
+        self.link.notifier.announce(MoveRejected("rejoin", reason))
 
     def _on_event(self, event: failover.Event) -> None:
         self.link.on_event(event)
@@ -203,8 +237,7 @@ class Session:
         """Run until the room is closed or must be reopened, or until `run_member` cancels this task."""
         link = self.link
         async with trio.open_nursery() as nursery:
-            if self._may_be_locked_out:
-                nursery.start_soon(self._reopen_if_locked_out, member, nursery.cancel_scope)
+            nursery.start_soon(self._way_back.run, member)
             nursery.start_soon(self.slot.keep_updated)
             nursery.start_soon(_report_disk_errors, member, self._options.runtime)
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
@@ -224,12 +257,6 @@ class Session:
             self._close_link(str(self.link.misfit))
             self._close_requested.set()
 
-    async def _reopen_if_locked_out(self, member: Member[RoomView], serving: trio.CancelScope) -> None:
-        self._fresh_ticket = await find_fresh_ticket(member, self._options, self.link, self.slot)
-        if self._fresh_ticket is not None:
-            self._may_be_locked_out = False
-            serving.cancel()
-
     async def _depart(self, member: Member[RoomView]) -> None:
         """Give the pending calls some time to be answered, and then leave the cluster if the seat is not kept."""
         link = self.link
@@ -248,7 +275,9 @@ class Session:
 
     def _settle_saved_room(self) -> None:
         match self.state:
-            case SessionState.LEFT | SessionState.REMOVED:
+            case SessionState.REMOVED:
+                self.slot.archive(self._options)
+            case SessionState.LEFT:
                 self.slot.delete()
             case SessionState.JOINED:
                 if self._wants_to_leave:  # without a confirmation, the others may still need this copy

@@ -23,7 +23,7 @@ from failover.messages import (
     Verdict,
 )
 from failover.net.peers import Peers
-from failover.net.secrets import Secrets
+from failover.net.secrets import Credentials, Secrets
 from failover.net.tickets import Ticket
 from failover.node.runtime.engine import TERMS_AHEAD_MAX
 from failover.raft.messages import Heartbeat
@@ -128,7 +128,7 @@ async def test_a_ticket_holder_cannot_supersede_a_generation(world):
         entropy=os.urandom, addresses=(line.address,), join_kinds=JOINER_KINDS,
     )  # fmt: skip
     contact = next(each for each in ticket.contacts if each.member == second.member.id)
-    invite = (ticket.invite_id, ticket.invite_secret)
+    invite = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
     stranger.connect_as_joiner(contact.member, contact.addresses, invite, trio.current_time())
 
     async def speak():

@@ -230,9 +230,9 @@ async def test_a_player_who_was_kicked_from_the_other_copy_keeps_their_own(party
     await ada.room.continue_alone()
     await ada.until(lambda room: room.is_owner and room.ticket)
     await ada.room.kick("Ben")
-    await party.open(OpenDiary, "Ben", ada.room.ticket)
-    [given_up] = saved_rooms(OpenDiary, given_up=True)
-    assert lines(await party.open(OpenDiary, "Ben", given_up)) == ["Ben: alone"]
+    [own] = [each for each in saved_rooms(OpenDiary) if each.name == "Ben"]
+    assert lines(await party.open(OpenDiary, "Ben", ada.room.ticket)) == []
+    assert lines(await party.open(OpenDiary, "Ben", own)) == ["Ben: alone"]
 
 
 async def test_the_games_of_deleted_rooms_are_bounded(party, monkeypatch, rooms_folder):

@@ -50,6 +50,8 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.net.interfaces",
         "failover.net.rate_limit",
         "failover.node.bootstrap.archives",
+        "failover.node.recovery.game_search",
+        "failover.node.recovery.interruption",
         "failover.node.recovery.outage_watch",
         "failover.node.recovery.replay",
         "failover.node.runtime.loop_thread",

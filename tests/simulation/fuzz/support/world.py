@@ -28,7 +28,7 @@ from failover.net.peer.paths import PATHS_MAX, PINGS_MAX
 from failover.net.peer.peer import QUEUE_MAX, Peer
 from failover.net.peer.rate_limited_log import PEERS_MAX
 from failover.net.peers import Peers
-from failover.net.secrets import Secrets
+from failover.net.secrets import Credentials, Secrets
 from failover.net.transfers import receiver as receiving
 from failover.net.transfers.incoming import IncomingBatch, IncomingSnapshot
 from failover.net.transfers.protocol import CONCURRENT_BATCHES_MAX, CONCURRENT_SNAPSHOTS_MAX, MemorySink
@@ -98,7 +98,12 @@ class World:
         members = [] if role is PeerRole.CONTACT else ["carol", "dave"] + ["alice"] * (role is PeerRole.MEMBER)
         self.bob.set_members({IDS[name]: (HOME[name],) for name in (*members, "bob") if members})
         if role is PeerRole.CONTACT:
-            self.bob.connect_as_joiner(IDS["alice"], (HOME["alice"],), (INVITE, INVITE_SECRET), self.now)
+            self.bob.connect_as_joiner(
+                IDS["alice"],
+                (HOME["alice"],),
+                Credentials(INVITE, INVITE_SECRET, self.bob.secrets[0].entry_key),
+                self.now,
+            )
         elif role is PeerRole.JOINER:
             self.context_of_bob.joiners[IDS["alice"]] = Peer(self.bob._context, IDS["alice"], PeerRole.JOINER, ())
         for name in members if role is PeerRole.MEMBER else [*members, "alice"]:

@@ -12,6 +12,7 @@ from failover.errors import MalformedBytes
 from failover.ids import MemberId
 from failover.messages import JOINER_KINDS, WIRE, JoinAccepted, JoinPending, JoinRefused
 from failover.net import frames
+from failover.net.secrets import Credentials
 from failover.net.tickets import Ticket
 from failover.net.transfers.protocol import MemorySource
 from failover.node.bootstrap.join_client import joiner_secrets
@@ -93,7 +94,7 @@ def talk_as_guest(
 ) -> int:
     """Send fuzzed messages as a joiner, and return how many were of a kind that members must drop."""
     known = known_to(members, guest.peers.member, (ticket.invite_id, ticket.invite_id, b"", b"i" * 16))
-    invite = ticket.invite_id, ticket.invite_secret
+    invite = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
     for each in members:
         guest.does(lambda now, each=each: guest.peers.connect_as_joiner(each.member, (each.address,), invite, now))
     world.run(0.05)

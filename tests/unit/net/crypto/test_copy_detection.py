@@ -16,6 +16,7 @@ from failover.net.crypto.copy_detection import (
     SealedIncarnation,
     seal_incarnation,
 )
+from failover.net.secrets import Credentials
 from tests.unit.net.support.attackers import STRANGER, initiation_by_thief_of, initiation_to, sent_to
 from tests.unit.net.support.memory_network import Network, Player, meet, notice, pair
 
@@ -240,7 +241,7 @@ def test_a_joiner_with_an_outdated_storage_file_is_also_notified():
     alice, bob = met_three_times(network)
     from_backup(bob, 10)
     alice.peers.set_invites({b"i" * 16: b"s" * 32})
-    bob.peers.connect_as_joiner(alice.member, (alice.address,), (b"i" * 16, b"s" * 32), network.now)
+    bob.peers.connect_as_joiner(alice.member, (alice.address,), Credentials(b"i" * 16, b"s" * 32), network.now)
     network.run(1)
     assert bob.peers.copy_detector.later is not None and not bob.peers.is_connected(alice.member)
 

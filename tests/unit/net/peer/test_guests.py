@@ -3,7 +3,7 @@
 import pytest
 
 from failover.net import frames
-from failover.net.secrets import Secrets
+from failover.net.secrets import Credentials, Secrets
 from tests.unit.net.support.memory_network import SECRETS, JoinRequest, Network, Welcome, meet, notice
 
 INVITE, SECRET = b"i" * 16, b"s" * 32
@@ -22,7 +22,8 @@ def party(network):
 
 
 def knock(network, host, guest, invite=INVITE, secret=SECRET):
-    guest.peers.connect_as_joiner(host.member, (host.address,), (invite, secret), network.now)
+    ticket = Credentials(invite, secret, guest.peers.secrets[0].entry_key)
+    guest.peers.connect_as_joiner(host.member, (host.address,), ticket, network.now)
     guest.peers.send_as_joiner(host.member, JoinRequest("zoe"), network.now)
     network.run(1)
 

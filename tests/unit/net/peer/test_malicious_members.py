@@ -11,6 +11,7 @@ from failover.net import frames
 from failover.net.addresses import Address, RelayedAddress, short_id
 from failover.net.peer.relay import BURST_BYTES, BYTES_PER_S
 from failover.net.peer.responder import HandshakeResponder
+from failover.net.secrets import Credentials
 from tests.unit.net.support.memory_network import Network, append, meet, notice, pair
 from tests.unit.net.support.nat_network import (
     HomeNetwork,
@@ -251,7 +252,7 @@ def test_initiations_through_one_relay_share_one_rate_limit(monkeypatch):
     reads = []
     monkeypatch.setattr(HandshakeResponder, "_read", lambda *_, **__: reads.append(1) or "not authentic")
     responder = alice.peers._responder
-    monkeypatch.setattr(responder, "_secrets_of", lambda digest, mac1: alice.peers.secrets[0])
+    monkeypatch.setattr(responder, "_secrets_of", lambda keys, digest, mac1: alice.peers.secrets[0])
     monkeypatch.setattr(responder, "_has_valid_mac2", lambda *_: True)
     for number in range(2_000):
         datagram = bytes([1, 1, 0, 0]) + number.to_bytes(4, "little") * 287
@@ -267,7 +268,8 @@ def test_a_guest_is_not_relayed():
     talk(network, alice, carol, seconds=1)
     newcomer = network.player(9)
     alice.peers.set_invites({b"i" * 16: b"s" * 32})
-    newcomer.peers.connect_as_joiner(alice.member, (VICTIM,), (b"i" * 16, b"s" * 32), network.now)
+    ticket = Credentials(b"i" * 16, b"s" * 32, newcomer.peers.secrets[0].entry_key)
+    newcomer.peers.connect_as_joiner(alice.member, (VICTIM,), ticket, network.now)
     initiation = sent_to(network, VICTIM)[-1]
     as_whom = short_id(newcomer.member)
     carol.peers._members[alice.member].emit(frames.relay(frames.PASSED_ON, as_whom, initiation), network.now)

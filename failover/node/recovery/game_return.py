@@ -1,0 +1,254 @@
+"""Verifies the answers to this member's inquiries, and executes the steps that `return_rules` chooses."""
+
+from __future__ import annotations
+
+import hmac
+import math
+from dataclasses import replace
+from functools import partial
+
+from failover.encoding.displayed_text import displayed_name
+from failover.events import GenerationMet
+from failover.ids import Generation, MemberId, mutable
+from failover.messages import InquiryAnswer, JoinAccepted, LineageWithLogEnds, Standing
+from failover.net.secrets import Secrets
+from failover.node.bootstrap.join_client import store_secrets
+from failover.node.bootstrap.rejoin import NOTE_UNVERIFIED, RejoinAsJoiner
+from failover.node.membership.peer_directory import PeerDirectory
+from failover.node.recovery import fork_rules, leaving
+from failover.node.recovery.fork_rules import Comparison, MeetingTimers
+from failover.node.recovery.generation_meetings import GenerationMeetings
+from failover.node.recovery.generations import Generations
+from failover.node.recovery.histories import Histories
+from failover.node.recovery.inquiries import Inquiries, Route
+from failover.node.recovery.return_rules import AnswerFacts, Step, next_step
+from failover.node.recovery.standings import membership_proof
+from failover.node.runtime.context import NodeContext
+from failover.state.log_records import MemberInfo
+
+UNNAMED = "Another player"
+OBSTACLE_S = 20.0
+"""How long an obstacle outlasts its last report. A paused member asks again sooner than that."""
+
+
+@mutable
+class _Answered:
+    """A peer's latest answer, and what this member has made of it."""
+
+    member: MemberId
+    name: str
+    route: Route
+    standing: Standing
+    lineage: LineageWithLogEnds
+    is_verified: bool
+    since: float
+    timers: MeetingTimers = MeetingTimers()
+    step: Step = Step.WAIT
+
+    @property
+    def generation(self) -> Generation:
+        return self.lineage.line[0].generation
+
+
+class GameReturn:
+    """Leads this member back into a game that `GameSearch` has found, or reports why that is not possible."""
+
+    def __init__(
+        self,
+        context: NodeContext,
+        directory: PeerDirectory,
+        generations: Generations,
+        meetings: GenerationMeetings,
+        inquiries: Inquiries,
+    ) -> None:
+        self._context = context
+        self._engine = context.loop.engine
+        self._directory = directory
+        self._generations = generations
+        self._meetings = meetings
+        self._inquiries = inquiries
+        self._histories = Histories(context, generations)
+        self._is_unverified = bool(context.storage.get_note(NOTE_UNVERIFIED))
+        self._answered: dict[MemberId, _Answered] = {}
+        self._answered_by_older: set[MemberId] = set()
+        self._obstacle = ""
+        self._obstacle_until = -math.inf
+        self.is_turned_away = False
+        """Whether the game that the player has asked for would admit them only with a new key."""
+
+    @property
+    def obstacle(self) -> str:
+        """Why this member cannot return to a game that is answering, as a clause for the player, or ""."""
+        return self._obstacle if self._context.loop.clock() < self._obstacle_until else ""
+
+    @property
+    def has_found_host(self) -> bool:
+        """Whether a peer that has a host is answering, and is believed."""
+        believed = (each for each in self._answered.values() if each.is_verified or each.route.is_typed)
+        return any(each.lineage.has_host for each in believed)
+
+    def has_answered(self, member: MemberId) -> bool:
+        """Return whether a peer has reported this member's standing."""
+        return member in self._answered or member in self._answered_by_older
+
+    def is_asking(self, member: MemberId) -> bool:
+        """Return whether the player is being asked about joining a peer."""
+        return member in self._answered and self._answered[member].step is Step.ASK
+
+    def forget_unresponsive(self) -> None:
+        """Drop the answers of the peers that are no longer being asked, and end their splits."""
+        for peer in list(self._answered.values()):
+            if not self._inquiries.is_answering(peer.member):
+                self._set_step(peer, Step.WAIT)
+                del self._answered[peer.member]
+
+    def on_answer(self, sender: MemberId, answer: InquiryAnswer) -> None:
+        """Record a peer's answer, and take the next step."""
+        route = self._inquiries.route_to(sender)
+        if route is None:
+            return
+        now = self._context.loop.clock()
+        self._inquiries.record_answer(sender, now)
+        if answer.lineage is None or not answer.lineage.line or not self._meetings.is_settled:
+            return
+        name = displayed_name(answer.name) or UNNAMED
+        is_verified = self._verify(sender, answer)
+        peer = _Answered(sender, name, route, Standing(answer.standing), answer.lineage, is_verified, now)
+        if (last := self._answered.get(sender)) is not None:
+            if (last.generation, last.is_verified) == (peer.generation, peer.is_verified):
+                peer = replace(peer, since=last.since, timers=last.timers, step=last.step)
+            else:
+                self._set_step(last, Step.WAIT)
+        self._answered[sender] = peer
+        if is_verified:  # an ordinary connection is better, if it is possible after all
+            self._context.loop.with_peers(lambda peers, now: peers.hurry(sender, now))
+        self._take_step(peer, now)
+
+    def _verify(self, sender: MemberId, answer: InquiryAnswer) -> bool:
+        if self._is_known(sender) and not answer.is_unverified:
+            return True
+        # A member that was removed knows the older versions.
+        expected = membership_proof(self._newest_secrets(), sender, self._context.me)
+        return any(hmac.compare_digest(each, expected) for each in answer.proofs)
+
+    def _is_known(self, sender: MemberId) -> bool:
+        return self._meetings.is_relative(sender) and not self._is_unverified
+
+    def _newest_secrets(self) -> Secrets:
+        return self._engine.with_peers(lambda peers, _: peers.secrets[0])
+
+    def _take_step(self, peer: _Answered, now: float) -> None:
+        comparison = self._compare(peer)
+        meeting = self._meetings.facts_about(peer.lineage, comparison)
+        decision = fork_rules.decide(meeting, peer.timers, now)
+        peer.timers = decision.timers
+        self._set_step(peer, next_step(self._facts_about(peer, now), meeting, decision))
+        if peer.step is Step.JOIN and leaving.stop_if_log_ends_at(self._engine, comparison.end):
+            self._leave(peer, comparison)
+        elif peer.step is Step.STOP:
+            self._context.stop_as_removed()
+        elif peer.step is Step.REPORT_REMOVAL:
+            self._report_exclusion(peer.route, f"you were removed from {peer.name}'s game")
+
+    def _compare(self, peer: _Answered) -> Comparison:
+        return self._histories.compare(peer.lineage, peer.lineage.committed, peer.lineage.departures)
+
+    def _facts_about(self, peer: _Answered, now: float) -> AnswerFacts:
+        answered = self._answered.values()
+        verified = {each.member for each in answered if each.is_verified and each.generation == peer.generation}
+        is_outranked = bool(verified) and not peer.is_verified
+        return AnswerFacts(
+            standing=peer.standing,
+            is_verified=peer.is_verified,
+            is_typed=peer.route.is_typed,
+            is_same_generation=peer.generation == self._engine.generation,
+            has_better_contact=is_outranked or self._meetings.is_meeting(peer.generation),
+            are_all_there=verified >= {*self._directory.members, *self._directory.former},
+            answered_s=now - peer.since,
+            is_asking=peer.step is Step.ASK,
+        )
+
+    def _set_step(self, peer: _Answered, step: Step) -> None:
+        was_split = peer.step is Step.ASK
+        is_split = step is Step.ASK
+        peer.step = step
+        if is_split != was_split:
+            self._meetings.forget(peer.member)  # its events about this peer must not contradict these
+            index = self._compare(peer).shared.index
+            event = GenerationMet(
+                peer.member,
+                peer.generation,
+                index,
+                has_host=is_split,
+                is_split=is_split,
+                name=peer.name,
+                is_verified=peer.is_verified,
+            )
+            self._context.events.put(event)
+
+    def _report_exclusion(self, route: Route, cause: str) -> None:
+        self.is_turned_away |= route.is_typed
+        self._set_obstacle(f"{cause}. You keep this copy. To join as a new player, enter that game's current code")
+
+    def _set_obstacle(self, reason: str) -> None:
+        self._obstacle = reason
+        self._obstacle_until = self._context.loop.clock() + OBSTACLE_S
+
+    def on_accepted(self, sender: MemberId, accepted: JoinAccepted) -> None:
+        """Take the secrets and members from a verified peer. An older library sends them without an answer."""
+        route = self._inquiries.route_to(sender)
+        if route is None or not accepted.secrets:
+            return
+        if (peer := self._answered.get(sender)) is not None:
+            if peer.step is Step.CONNECT and accepted.generation == self._engine.generation:
+                self._connect(accepted)
+        elif self._inquiries.is_older(sender):
+            self._answered_by_older.add(sender)
+            if self._is_known(sender) or hmac.compare_digest(accepted.secrets[0].psk, self._newest_secrets().psk):
+                self._connect(accepted)
+            elif route.is_typed:
+                self._set_obstacle(
+                    "the game with this code has an older failover library, which cannot take you back. Its "
+                    "players must update, or one that you have played with must return"
+                )
+
+    def on_refused(self, sender: MemberId) -> None:
+        """Handle a refusal, which is how an older library reports that this member has no seat."""
+        route = self._inquiries.route_to(sender)
+        if route is not None and self._inquiries.is_older(sender) and (route.is_typed or self._is_known(sender)):
+            self._answered_by_older.add(sender)
+            self._report_exclusion(route, "the running game has no seat for you")
+
+    def _connect(self, accepted: JoinAccepted) -> None:
+        if accepted.secrets[0].version > self._newest_secrets().version:
+            self._directory.add_secrets(accepted.secrets[0])
+            secrets = self._engine.with_peers(lambda peers, _: peers.secrets)
+            self._engine.writer.run(partial(store_secrets, self._context.storage, secrets), lambda _: None)
+        self._directory.on_peer_list(accepted.members)
+        for info in accepted.members:
+            self._directory.retry(info.member)
+
+    def rejoin(self, generation: Generation) -> bool:
+        """Give up this history for `generation`. Return False if the player is not being asked about that one."""
+        asking = (each for each in self._answered.values() if each.step is Step.ASK)
+        candidates = [each for each in asking if each.generation == generation]
+        if not candidates or self._meetings.is_meeting(generation):
+            return False
+        if not self._generations.is_leaving:
+            peer = max(candidates, key=lambda each: each.is_verified)
+            self._engine.stop()
+            self._leave(peer, self._compare(peer))
+        return True
+
+    def _leave(self, peer: _Answered, comparison: Comparison) -> None:
+        if not peer.is_verified:  # its claim to have this member's moves must not shorten the archive's life
+            comparison = replace(comparison, has_play=True)
+        addresses = peer.route.addresses
+        contact = MemberInfo(peer.member, "", tuple(map(str, addresses)))
+        plan = RejoinAsJoiner(
+            rejoin=leaving.plan_rejoin(self._generations, peer.generation, comparison, [contact]),
+            credentials=peer.route.credentials,
+            is_newcomer=peer.standing is Standing.UNKNOWN,
+            is_verified=peer.is_verified,
+        )
+        leaving.leave(self._context, self._generations, plan)

@@ -1,0 +1,240 @@
+"""Finds the running game for a member that its peers ignore, or that knows none of the remaining members.
+
+This module chooses whom to ask: the members that are missing, the contacts of a ticket, and unknown peers that
+have asked this member. `inquiries` asks them, and `game_return` acts on their answers. All of this runs beside the
+member, so a saved game never waits for it to open.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from typing import NoReturn, Protocol
+
+import trio
+
+from failover.errors import FailoverError
+from failover.ids import MemberId, immutable
+from failover.messages import JoinRequest
+from failover.net.addresses import Address
+from failover.net.lan import short_code_text
+from failover.net.peers import Peers
+from failover.net.secrets import KNOWN_KEY, Credentials
+from failover.net.tickets import Ticket
+from failover.node.bootstrap.startup import StartupState
+from failover.node.discovery import shared_codes
+from failover.node.discovery.code_queries import query_nonce
+from failover.node.discovery.short_codes import preload, ticket_from_lan
+from failover.node.membership.peer_directory import PeerDirectory
+from failover.node.recovery.game_return import GameReturn
+from failover.node.recovery.generation_meetings import GenerationMeetings
+from failover.node.recovery.generations import Generations
+from failover.node.recovery.inquiries import ROUTE_TIMEOUT_S, Inquiries, Route
+from failover.node.runtime.context import NodeContext
+from failover.node.runtime.trio_tools import ki_protected
+
+POLL_S = 0.25
+MISSING_S = 1.0
+"""How long a member gets to connect in the ordinary way before it is asked."""
+PAUSED_BACKOFF_MAX_S = 4.0
+BACKOFF_MAX_S = 30.0
+LEAD_S = 30.0
+"""How long a running game keeps asking a ticket's contact or an unknown peer that does not answer."""
+CALLERS_MAX = 8
+LOOKUP_S = 2.0
+"""The first interval between lookups. It grows, because each is a wrong guess for every other game on the LAN."""
+TICKETS_MAX = 4
+"""How many tickets are fetched during one pause. Each takes one of the code's uses."""
+
+
+@immutable
+class _Lead:
+    """A route that is worth trying until a deadline."""
+
+    route: Route
+    until: float
+
+
+def code_of(ticket: str) -> str:
+    """Return the short code for a ticket's invite, which can outlive all of the ticket's contacts."""
+    return shared_codes.code_of(Ticket.parse(ticket))
+
+
+@ki_protected
+class GameSearch:
+    """Does nothing unless the application calls `run`, and its state machine sets `searches_for_game`."""
+
+    def __init__(
+        self,
+        context: NodeContext,
+        startup: StartupState,
+        directory: PeerDirectory,
+        generations: Generations,
+        meetings: GenerationMeetings,
+        lan_bind: str,
+    ) -> None:
+        self._context = context
+        self._engine = context.loop.engine
+        self._clock = context.loop.clock
+        self._startup = startup
+        self._directory = directory
+        self._meetings = meetings
+        self._lan_bind = lan_bind
+        own = startup.info
+        self._inquiries = Inquiries(JoinRequest(b"", own.name, own.addresses, own.versions))
+        self.answers = GameReturn(context, directory, generations, meetings, self._inquiries)
+        self.rejoin_failure = startup.rejoin_failure
+        """See `StartupState.rejoin_failure`."""
+        self._contacts: dict[MemberId, _Lead] = {}
+        self._callers: dict[MemberId, _Lead] = {}
+        self._missing_since: dict[MemberId, float] = {}
+
+    async def run(self) -> NoReturn:
+        """Keep asking the peers that may know where this member stands."""
+        while True:
+            self._advance()
+            await trio.sleep(POLL_S)
+
+    def is_new(self, ticket: str) -> bool:
+        """Return whether a ticket was issued after a departure that this member has missed."""
+        entry_key = Ticket.parse(ticket).entry_key
+        known = (*(each.entry_key for each in self._startup.known.secrets), *self._directory.entry_keys.stored)
+        return entry_key not in known
+
+    async def follow(self, text: str, *, is_typed: bool) -> None:
+        """Start asking a ticket's contacts, and wait briefly for an answer."""
+        ticket = Ticket.parse(text)
+        if ticket.cluster != self._startup.identity.cluster:
+            return
+        with suppress(FailoverError):
+            ticket = await self._directory.names.with_addresses(ticket)
+        credentials = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
+        contacts = [each for each in ticket.contacts if each.member != self._context.me]
+        for contact in contacts:
+            route = Route(contact.addresses, credentials, is_typed)
+            self._contacts[contact.member] = _Lead(route, self._clock() + LEAD_S)
+            self._inquiries.restart(contact.member)
+        self._advance()
+        with trio.move_on_after(ROUTE_TIMEOUT_S):
+            while not any(self._has_responded(each.member) for each in contacts):  # noqa: ASYNC110
+                await trio.sleep(POLL_S / 10)
+
+    async def keep_looking_up(
+        self, typed: str, own_code: Callable[[], str], via_relay: Callable[[str], Awaitable[str]]
+    ) -> NoReturn:
+        """Look up the code that the player has typed, if any, and the game's own code during every pause."""
+        await trio.sleep(POLL_S)  # this member's own side does not answer once it is connected
+        if typed and not any(map(self._has_responded, self._contacts)):
+            await self._look_up(typed, via_relay, is_typed=True)
+        while True:
+            await trio.sleep(LOOKUP_S)
+            interval_s = LOOKUP_S
+            tickets = 0
+            lookup_at = -math.inf
+            while self._is_paused:
+                if self._clock() >= lookup_at and tickets < TICKETS_MAX and not self.answers.has_found_host:
+                    for code in filter(None, dict.fromkeys((typed, own_code()))):
+                        tickets += await self._look_up(code, via_relay, is_typed=code == typed)
+                    lookup_at = self._clock() + interval_s
+                    interval_s = min(2 * interval_s, BACKOFF_MAX_S)
+                await trio.sleep(POLL_S)
+
+    async def _look_up(self, code: str, via_relay: Callable[[str], Awaitable[str]], *, is_typed: bool) -> bool:
+        world = self._context.surroundings
+        await preload(world)
+        ticket = None
+        slot = None
+        with suppress(FailoverError):
+            slot, letters = short_code_text.split(code)
+            nonce = query_nonce(self._startup.identity.cluster, self._context.me, world.entropy)
+            ticket = await ticket_from_lan(letters, self._lan_bind, world, nonce=nonce)
+        if ticket is None and slot is not None:
+            with suppress(FailoverError):
+                ticket = await via_relay(code)
+        if ticket is not None:
+            await self.follow(ticket, is_typed=is_typed)
+        return ticket is not None
+
+    def is_inquiring(self, member: MemberId) -> bool:
+        """Return whether this member expects an answer from a peer."""
+        return self._inquiries.route_to(member) is not None
+
+    def on_inquiry(self, sender: MemberId) -> None:
+        """Ask an unknown peer in return, because it may be this member that has nothing to lose by moving."""
+        info = self._context.replica.cluster_info
+        if info is None or sender in info.departed or self._meetings.is_relative(sender):
+            return
+
+        def route_back(peers: Peers, now: float) -> Route | None:
+            address = peers.address_of_joiner(sender)
+            for invite in self._own_invites():
+                if peers.holds_invite(sender, invite.invite_id):
+                    return Route(() if address is None else (address,), invite)
+            return None
+
+        route = self._engine.with_peers(route_back)
+        if route is not None and len(self._callers) < CALLERS_MAX:
+            self._callers.setdefault(sender, _Lead(route, self._clock() + LEAD_S))
+
+    @property
+    def _is_paused(self) -> bool:
+        view = self._engine.view
+        return view.leader is None and view.quorum_loss is not None
+
+    def _has_responded(self, member: MemberId) -> bool:
+        return self._meetings.is_in_contact(member) or self.answers.has_answered(member)
+
+    def _advance(self) -> None:
+        if self._engine.is_stopped:
+            return
+        self._callers = self._unexpired(self._callers)
+        if not self._is_paused:
+            self._contacts = self._unexpired(self._contacts)
+        backoff_max_s = PAUSED_BACKOFF_MAX_S if self._is_paused else BACKOFF_MAX_S
+        self._context.loop.with_peers(partial(self._inquiries.advance, self._routes(), backoff_max_s))
+        self.answers.forget_unresponsive()
+
+    def _unexpired(self, leads: dict[MemberId, _Lead]) -> dict[MemberId, _Lead]:
+        now = self._clock()
+        return {peer: lead for peer, lead in leads.items() if now < lead.until or self.answers.is_asking(peer)}
+
+    def _routes(self) -> dict[MemberId, list[Route]]:
+        """Return whom to ask now, each with its routes in order of preference."""
+        leads = self._callers | self._contacts
+        routes = {peer: [lead.route] for peer, lead in leads.items() if not self._meetings.is_in_contact(peer)}
+        for member in self._missing_members():
+            addresses = self._engine.with_peers(partial(_addresses_of, member))
+            # The invites are for a member that has moved to a generation in which this one is unknown.
+            for credentials in (KNOWN_KEY, *self._own_invites()):
+                routes.setdefault(member, []).append(Route(addresses, credentials))
+        return routes
+
+    def _missing_members(self) -> list[MemberId]:
+        now = self._clock()
+        active = self._directory.active
+        has_company = not self._is_paused and any(map(self._meetings.is_in_contact, active))
+        wanted = self._directory.former if has_company else [*active, *self._directory.former]
+        missing = [each for each in wanted if not self._meetings.is_in_contact(each)]
+        self._missing_since = {each: self._missing_since.get(each, now) for each in missing}
+        return [each for each, since in self._missing_since.items() if now - since >= MISSING_S]
+
+    def _own_invites(self) -> list[Credentials]:
+        """Return the two newest invites, because this side may have replaced its code since a fork."""
+        info = self._context.replica.cluster_info
+        invites = list(info.invites.values()) if info is not None else []
+        return [Credentials(each.invite, each.secret) for each in reversed(invites[-2:])]
+
+
+def _addresses_of(member: MemberId, peers: Peers, now: float) -> tuple[Address, ...]:
+    return peers.candidate_addresses(member)
+
+
+class _Member(Protocol):
+    _search: GameSearch
+
+
+def search_of(member: _Member) -> GameSearch:
+    """Return a member's search, which is not a part of the public API."""
+    return member._search

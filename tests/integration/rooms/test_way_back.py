@@ -1,0 +1,441 @@
+"""The live game's code or ticket gets a player in, with their seat if they have one, or gives the true reason."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+import trio
+
+from failover import NotAdmitted, StorageFailed, Unreachable
+from failover.messages import JOINER_KINDS, Inquiry, Standing
+from failover.net.secrets import KNOWN_KEY, SECRETS_MAX
+from failover.net.tickets import Ticket
+from failover.node.bootstrap import archives, startup
+from failover.node.recovery.standings import Standings
+from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, RoomClosed, Split, saved_rooms
+from failover.state.log_records import RemoveMember
+from tests.unit.rooms.support.games import Diary, OpenDiary
+
+TWO = ("Ada", "Ben")
+
+
+class Evening(OpenDiary):
+    max_players = 16
+    continue_after_s = 5
+
+
+def moves(laptop):
+    laptop.seen()
+    lines = laptop.room.view.lines if laptop.room.view else ()
+    return [line.partition(": ")[2] for line in lines if ": " in line]
+
+
+def notices(laptop):
+    return " ".join(map(str, laptop.seen(MoveRejected, RoomClosed)))
+
+
+def saved(name, **options):
+    return [each for each in saved_rooms(Evening, **options) if each.name == name]
+
+
+def secrets(laptop):
+    return laptop.room._link.member._parts.startup.peers.secrets
+
+
+async def come_and_go(party, invitation, times=SECRETS_MAX + 1):
+    for _ in range(times):
+        visitor = await party.open(Evening, "Visitor", invitation)
+        visitor.room.leave()
+        await visitor.close()
+        await trio.sleep(1)
+
+
+async def replace_with(party, old, name):
+    """Let a newcomer take over the game from its only connected player, and make a move."""
+    new = await party.open(Evening, name, old.room.ticket)
+    await trio.sleep(3)
+    await old.close()
+    await new.room.send(Diary.write, name)
+    await trio.sleep(3)
+    return new
+
+
+async def go_offline(laptop, other):
+    laptop.turn_wifi_off()
+    await other.room.send(Diary.write, "alone")
+
+
+async def play_offline(laptop):
+    await laptop.room.continue_alone()
+    await laptop.room.send(Diary.write, "offline")
+
+
+# --- a player who knows nobody who is left ---
+
+
+@pytest.mark.parametrize("has_forked", [False, True])
+@pytest.mark.parametrize("way", ["code", "ticket", "saved"])
+async def test_a_player_who_knows_no_remaining_player_gets_the_seat_back(party, way, has_forked):
+    ada, ben = await party.match(Evening, TWO)
+    if has_forked:
+        await go_offline(ada, ben)
+    await ada.close()
+    cyn = await replace_with(party, ben, "Cyn")
+    target = saved("Ada")[0] if way == "saved" else getattr(cyn.room, way)
+    ada = await party.open(Evening, "Ada", target)
+    await ada.until(lambda room: "Cyn" in moves(ada))
+    assert (ada.room.seat, ada.seen(Split, MovesDiscarded, MoveRejected)) == (0, [])
+
+
+@pytest.mark.parametrize("has_continued", [False, True])
+async def test_an_open_room_finds_the_live_game_by_itself(party, monkeypatch, has_continued):
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ada, ben)
+    if has_continued:
+        await ada.room.continue_alone()
+    monkeypatch.setattr(party.lan, "open", no_lan)
+    cyn = await replace_with(party, ben, "Cyn")
+    ada.turn_wifi_on()
+    await ada.until(lambda room: "Cyn" in moves(ada))
+    assert (ada.room.seat, ada.seen(Split), cyn.seen(Split)) == (0, [], [])
+
+
+def no_lan(bind, *, hears_calls):
+    raise Unreachable("there is no LAN")
+
+
+@pytest.mark.parametrize("way", ["code", "ticket"])
+async def test_typing_a_code_is_not_consent_to_lose_moves(party, way):
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ada, ben)
+    await play_offline(ada)
+    await ada.close()
+    cyn = await replace_with(party, ben, "Cyn")
+    ada = await party.open(Evening, "Ada", getattr(cyn.room, way))
+    await trio.sleep(60)
+    assert (moves(ada), ada.seen(Split)) == (["offline"], [Split(("Cyn",))])
+    await ada.room.rejoin()
+    await ada.until(lambda room: moves(ada) == ["alone", "Cyn"])
+    assert ada.room.seat == 0 and ada.seen(MovesDiscarded) and saved("Ada", given_up=True)
+
+
+async def test_a_game_that_cannot_be_verified_is_joined_only_with_consent(party):
+    ada, ben = await party.match(Evening, TWO)
+    await ada.close()
+    await come_and_go(party, ben.room.ticket)
+    cyn = await replace_with(party, ben, "Cyn")
+    ada = await party.open(Evening, "Ada", cyn.room.code)
+    await ada.until(lambda room: room.is_split)
+    assert "cannot verify" in str(ada.seen(Split)[-1])
+    await ada.room.rejoin()
+    await ada.until(lambda room: moves(ada) == ["Cyn"])
+    assert (ada.room.seat, notices(ada)) == (0, "") and saved("Ada", given_up=True)
+
+
+@pytest.mark.parametrize("missed", ["players", "departures"])
+@pytest.mark.parametrize("has_forked", [False, True])
+async def test_a_game_with_an_older_library_takes_a_player_back(party, monkeypatch, missed, has_forked):
+    monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})
+    ada, other = await party.match(Evening, TWO)
+    if has_forked:
+        await go_offline(ada, other)
+    await ada.close()
+    if missed == "players":
+        other = await replace_with(party, other, "Cyn")
+    else:
+        await come_and_go(party, other.room.ticket)
+    ada = await party.open(Evening, "Ada", other.room.code)
+    await ada.until(lambda room: room.seat == 0 and not room.is_paused)
+
+
+async def test_a_player_who_missed_a_kick_and_many_departures_needs_no_code(party):
+    ada, ben, _ = await party.match(Evening)
+    await ben.close()
+    await ada.room.kick("Cyn")
+    await come_and_go(party, ada.room.ticket)
+    ben = await party.open(Evening, "Ben", saved("Ben")[0])
+    await ben.until(lambda room: room.seat == 1 and not room.is_paused)
+
+
+@pytest.mark.parametrize("way", ["code", "ticket"])
+async def test_a_saved_room_does_not_wait_for_an_answer(party, way):
+    ada, ben = await party.match(Evening, TWO)
+    target = getattr(ben.room, way)
+    await ben.close()
+    await ada.close()
+    durations = []
+    for each in (saved("Ada")[0], target):
+        began = trio.current_time()
+        ada = await party.open(Evening, "Ada", each)
+        durations.append(trio.current_time() - began)
+        await ada.close()
+    assert durations[1] < durations[0] + 0.5
+
+
+async def test_a_paused_copy_lets_the_live_game_answer_their_code_first(party):
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ada, ben)  # only the members' traffic is cut, so Ada still serves the code
+    await trio.sleep(5)
+    for number in range(6):
+        assert moves(await party.open(Evening, f"Guest {number}", ben.room.code)) == ["alone"]
+
+
+async def test_a_ticket_does_not_name_a_player_who_has_another_copy(party):
+    ada, _, cyn = await party.match(Evening)
+    await go_offline(cyn, ada)
+    await cyn.until(lambda room: room.is_paused)
+    await play_offline(cyn)
+    cyn.turn_wifi_on()
+    await ada.until(lambda room: room.is_split)
+    await trio.sleep(1)
+    assert cyn.room.player.id not in [each.member for each in Ticket.parse(ada.room.ticket).contacts]
+
+
+# --- a player who joined after a fork ---
+
+
+class Trio(Evening):
+    max_players = 3
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+async def test_a_late_joiner_can_follow_her_partner_into_the_other_game(party, is_full):
+    ada, ben = await party.match(Trio, TWO)
+    await go_offline(ada, ben)
+    await play_offline(ada)
+    dev = await party.open(Trio, "Dev", ben.room.ticket)
+    await dev.room.send(Diary.write, "Dev")
+    await trio.sleep(3)
+    ada.turn_wifi_on()
+    await ben.until(lambda room: room.is_split)
+    await trio.sleep(10)
+    if is_full:
+        await party.open(Trio, "Eve", ada.room.ticket)
+    await ben.room.rejoin()
+    await dev.until(lambda room: room.is_split)
+    await trio.sleep(20)
+    assert moves(dev) == ["alone", "Dev"]
+    await dev.room.rejoin()
+    await dev.until(lambda room: dev.seen(MoveRejected) or moves(dev) == ["offline"])
+    if is_full:
+        assert "The room is full." in notices(dev) and moves(dev) == ["alone", "Dev"]
+    else:
+        assert dev.room.seat == 2 and saved("Dev", given_up=True)
+
+
+# --- kicks ---
+
+
+@pytest.mark.parametrize("departures", [0, SECRETS_MAX + 1])
+async def test_a_player_who_was_kicked_after_a_fork_is_told_and_keeps_an_archive(party, departures):
+    ada, ben = await party.match(Evening, TWO)
+    await ben.room.send(Diary.write, "shared")
+    await go_offline(ben, ada)
+    await ada.room.kick("Ben")
+    await come_and_go(party, ada.room.ticket, departures)
+    ben.turn_wifi_on()
+    await ben.until(lambda room: room.is_closed)
+    assert notices(ben) == "You were removed from the room."
+    assert moves(await party.open(Evening, "Ben", saved("Ben", given_up=True)[0])) == ["shared"]
+
+
+async def test_a_player_who_was_kicked_before_the_host_restarted_is_told(party):
+    ada, ben = await party.match(Evening, TWO)
+    code = ada.room.code
+    await ben.close()
+    await ada.room.kick("Ben")
+    await come_and_go(party, ada.room.ticket)
+    await ada.close()
+    await party.open(Evening, "Ada", code, at=ada.transport.address)
+    with pytest.raises(NotAdmitted, match="no longer in this room"):
+        await party.open(Evening, "Ben", code)
+
+
+async def test_a_kick_in_another_copy_ends_no_game_that_has_its_own_moves(party):
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ben, ada)
+    await play_offline(ben)
+    await ada.room.kick("Ben")
+    ben.turn_wifi_on()
+    await trio.sleep(60)
+    assert notices(ben).count("you were removed from Ada's game.") == 1
+    await ben.room.send(Diary.write, "on")
+    await ben.close()
+    again = await party.open(Evening, "Ben", ada.room.code)
+    assert moves(again) == ["alone"] and "as a new player" in notices(again)
+    assert again.room.player.id != ben.room.player.id and len(saved("Ben")) == 2
+
+
+async def test_a_kick_in_another_copy_does_not_cost_the_seat_in_the_original(party):
+    ada, ben, cyn = await party.match(Evening)
+    for laptop in (ada, ben, cyn):
+        await laptop.close()
+    ada = await party.open(Evening, "Ada", saved("Ada")[0], at=ada.transport.address)
+    await ada.room.continue_alone()
+    await ada.until(lambda room: room.is_owner and room.ticket)
+    await ada.room.kick("Ben")
+    ben = await party.open(Evening, "Ben", saved("Ben")[0], at=ben.transport.address)
+    await ben.until(lambda room: "removed from Ada's game" in str(room.pause))
+    await ada.close()
+    await party.open(Evening, "Cyn", saved("Cyn")[0], at=cyn.transport.address)
+    await ben.until(lambda room: room.seat == 1 and not room.is_paused)
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+async def test_a_player_who_is_kicked_while_connected_can_continue_the_archive(party, is_compacted):
+    ada, ben, _ = await party.match(Evening)
+    await ben.room.send(Diary.write, "mine")
+    if is_compacted:  # a snapshot falls between the removal and its notice
+        parts = ben.room._link.member._parts
+        parts.replica.cluster_info, _ = parts.replica.cluster_info.after(RemoveMember(ben.room.player.id))
+        parts.snapshots.take()
+        await trio.sleep(0.5)
+    await ada.room.kick("Ben")
+    await ben.until(lambda room: room.is_closed)
+    assert saved("Ben") == []
+    ben = await party.open(Evening, "Ben", saved("Ben", given_up=True)[0])
+    await ben.room.send(Diary.write, "again")
+    assert (moves(ben), ben.room.player.name) == (["mine", "again"], "Ben")
+
+
+async def test_a_saved_room_that_cannot_be_archived_is_kept(party, monkeypatch, caplog):
+    def fail(*arguments):
+        raise StorageFailed("the disk is full")
+
+    ada, ben = await party.match(Evening, TWO)
+    monkeypatch.setattr(archives, "write_archive", fail)
+    await ada.room.kick("Ben")
+    await ben.until(lambda room: room.is_closed)
+    [kept] = saved("Ben")
+    again = await party.open(Evening, "Ben", ada.room.code)
+    assert not again.room.is_closed and kept.path.exists() and "the disk is full" in caplog.text
+
+
+class WithPhones(Evening):
+    guests = True
+
+
+@pytest.mark.parametrize("is_listed", [False, True])
+async def test_a_screen_cannot_kick_the_creator_of_a_listed_room(wifi, is_listed):
+    ada, ben = await wifi.party.lobby(WithPhones, TWO, listed=is_listed)
+    await ada.room.start()
+    screen = await wifi.party.open(WithPhones, "TV", ada.room.code, plays=False)
+    await screen.until(lambda room: room.is_owner)
+    await screen.room.kick("Ben")
+    await trio.sleep(3)
+    await ada.crash()  # the screen continues alone, and so becomes the earliest member
+    await screen.until(lambda room: room.is_host)
+    if is_listed:
+        with pytest.raises(InvalidMove, match="who created this listed room"):
+            await screen.room.kick("Ada")
+    else:
+        await screen.room.kick("Ada")
+    assert ben.room.is_closed
+
+
+async def test_the_creator_is_protected_in_a_room_from_an_older_library(wifi, monkeypatch):
+    monkeypatch.setattr("failover.rooms.guests.server.public_id_for", lambda creator: "0123456789abcdef")
+    ada = await wifi.party.open(WithPhones, "Ada", listed=True, plays=False)
+    for name, plays in (("TV", False), ("Eve", True)):
+        stranger = await wifi.party.open(WithPhones, name, ada.room.code, plays=plays)
+        await stranger.until(lambda room: room.is_owner)
+        with pytest.raises(InvalidMove, match="who created this listed room"):
+            await stranger.room.kick("Ada")
+        ada.seen()
+        await ada.room.kick(name)
+
+
+# --- strangers ---
+
+
+async def forge_room(party, monkeypatch, ticket):
+    """Create a room with the cluster id from a ticket."""
+    with monkeypatch.context() as patch:
+        patch.setattr(startup, "ClusterId", lambda _: Ticket.parse(ticket).cluster)
+        return await party.open(Evening, "Eve")
+
+
+@pytest.mark.parametrize("claim", list(Standing))
+async def test_a_matching_cluster_id_earns_nothing(party, monkeypatch, claim):
+    ada, ben = await party.match(Evening, TWO)
+    await ada.room.send(Diary.write, "private")
+    eve = await forge_room(party, monkeypatch, ada.room.ticket)
+    await ada.close()
+    await ben.close()
+    [original] = saved("Ada")
+    with monkeypatch.context() as patch:
+        patch.setattr(Standings, "_standing_of", lambda *_: claim)
+        fooled = await party.open(Evening, "Ada", eve.room.ticket)
+        await trio.sleep(30)
+        assert fooled.room.is_split == (claim in (Standing.MEMBER, Standing.UNKNOWN))
+        assert ada.room.player.id not in [each.id for each in eve.room._link.member.members]
+        await fooled.close()
+    await party.open(Evening, "Ben", saved("Ben")[0], at=ben.transport.address)
+    ada = await party.open(Evening, "Ada", original)
+    await ada.until(lambda room: moves(ada) == ["private"])
+    assert not list(original.path.parent.glob("*.archive"))
+
+
+async def test_a_player_who_joins_a_forged_game_brings_it_no_secret_and_no_other_player(party, monkeypatch):
+    ada, ben, cyn = await party.match(Evening)
+    eve = await forge_room(party, monkeypatch, ada.room.ticket)
+    await come_and_go(party, eve.room.ticket, 1)
+    own_secrets = secrets(ada)
+    for laptop in (ada, ben, cyn):
+        await laptop.close()
+    ada = await party.open(Evening, "Ada", eve.room.ticket)
+    await ada.until(lambda room: room.is_split)
+    await ada.room.rejoin()
+    await ada.until(lambda room: room.phase == "lobby" and room.ticket)
+    assert not set(secrets(ada)) & set(own_secrets)
+    ben = await party.open(Evening, "Ben", ada.room.ticket)
+    await ben.until(lambda room: room.is_split)
+    assert "cannot verify" in str(ben.seen(Split)[-1])
+
+
+async def test_a_name_reclaims_no_seat(party):
+    ada, ben = await party.match(Evening, TWO)
+    await ben.close()
+    saved("Ben")[0].path.unlink()
+    assert (await party.open(Evening, "Ben", ada.room.code)).room.seat == 2
+
+
+# --- shared tickets ---
+
+
+async def test_a_ticket_outlives_departures_and_a_restart_but_not_a_kick(party, monkeypatch):
+    ada, ben = await party.match(Evening, TWO)
+    ticket = ada.room.ticket
+    first = secrets(ada)[0]
+    monkeypatch.setattr("failover.ticket_by_code", no_lookup)
+    await ben.close()
+    await come_and_go(party, ticket)
+    assert first.psk not in [each.psk for each in secrets(ada)]
+    await ada.close()
+    ada = await party.open(Evening, "Ada", saved("Ada")[0], at=ada.transport.address)
+    await party.open(Evening, "Cyn", ticket)
+    ada.seen()
+    await ada.room.kick("Cyn")
+    with pytest.raises(Unreachable):
+        await party.open(Evening, "Dev", ticket)
+
+
+async def no_lookup(code, **options):
+    raise Unreachable("the game is in another home")
+
+
+async def test_a_ticket_outlives_the_players_that_it_names(party):
+    ada = await party.open(Evening, "Ada")
+    ticket = ada.room.ticket
+    await party.open(Evening, "Ben", ticket)
+    await ada.close()
+    assert (await party.open(Evening, "Cyn", ticket)).room.seat == 1
+
+
+async def test_the_invite_for_known_keys_admits_no_stranger(party):
+    ada = await party.open(Evening, "Ada")
+    ticket = Ticket.parse(ada.room.ticket)
+    forged = replace(ticket, invite_id=KNOWN_KEY.invite_id, invite_secret=KNOWN_KEY.invite_secret)
+    with pytest.raises(Unreachable, match="no response"):
+        await party.open(Evening, "Eve", forged.text())
