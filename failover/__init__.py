@@ -102,6 +102,7 @@ from failover.node.membership.presence import MemberPresence
 from failover.node.recovery.generations import Loss
 from failover.node.recovery.interruption import Interruption, Outage
 from failover.node.recovery.outage_watch import OutageWatch
+from failover.node.recovery.prompt import Choice, Prompt
 from failover.node.recovery.reopening import run_member
 from failover.node.requests.host_session import Request
 from failover.node.requests.unreliable import Unreliable
@@ -163,6 +164,7 @@ __all__ = [
     "BadTicket",
     "BecomeHost",
     "Chance",
+    "Choice",
     "Closed",
     "ClusterId",
     "Context",
@@ -211,6 +213,7 @@ __all__ = [
     "OutcomeUnknown",
     "Overloaded",
     "PortInUse",
+    "Prompt",
     "QuorumLost",
     "QuorumRegained",
     "Refused",

@@ -12,7 +12,7 @@ from types import GenericAlias
 from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
-from failover import UsageError
+from failover import Choice, Prompt, UsageError
 from failover.rooms.events import Paused, RoomClosed, RoomEvent, SeatRequested
 from failover.rooms.game import (
     NO_SEAT,
@@ -58,6 +58,7 @@ class Room(Generic[View, Lobby, Live]):
         self._reader = Reader(schema, link.inbox)
         self._unread: deque[RoomEvent] = deque()
         """The events that `events` has polled but not yet yielded."""
+        self._interruption = link.connectivity.status
         self._refresh()
 
     # --- reading ---
@@ -218,13 +219,27 @@ class Room(Generic[View, Lobby, Live]):
 
     @property
     def is_paused(self) -> bool:
-        """Whether the room is waiting for missing players; see `Paused`."""
+        """Whether this player's moves must wait, usually for missing players; see `Paused`."""
         return self._link.connectivity.paused is not None
 
     @property
     def pause(self) -> Paused | None:
-        """The event that describes the current pause, or None. Draw `str(room.pause)` to show the reason."""
+        """The event that describes the current pause, or None. To show it, use `prompt`."""
         return self._link.connectivity.paused
+
+    @property
+    def prompt(self) -> Prompt[Reply[None]] | None:
+        """What to show about a pause or a split, with the player's choices, or None. Draw it in every frame.
+
+        Like `view`, it is updated by `poll`, but its countdown causes no event. In a program that never polls, it
+        is always current.
+        """
+        connectivity = self._link.connectivity
+        connectivity.on_prompt_read()
+        if self.is_closed:
+            return None
+        status = self._interruption if self._link.notifier.polls else connectivity.status
+        return status.prompt(self._choose)
 
     @property
     def is_clock_stopped(self) -> bool:
@@ -480,6 +495,9 @@ class Room(Generic[View, Lobby, Live]):
             return self._reader.run
         return latest.run
 
+    def _choose(self, choice: Choice[Reply[None]]) -> Reply[None]:
+        return self._spawn(choice.name, partial(self._link.connectivity.choose, choice))
+
     def _spawn(self, name: str, task: MemberTask) -> Reply[None]:
         reply: Reply[None] = Reply(self._refresh)
         self._link.spawn(name, task, reply)
@@ -493,6 +511,7 @@ class Room(Generic[View, Lobby, Live]):
     def _refresh(self, *, is_paced: bool = False) -> None:
         """Advance to the latest state, and queue the events that lead to it."""
         with self._lock:
+            self._interruption = self._link.connectivity.status
             publisher = self._link.publisher
             latest = publisher.paced() if is_paced else publisher.latest
             if latest is not None:

@@ -77,7 +77,7 @@ PAGES = {
         "Members",
         "Functions that open a member, and the member's methods.",
         "open_member run_member Member start_member MemberThread Unreliable Invite Invitation Loss Group"
-        " OutageWatch Outage Interruption"
+        " OutageWatch Outage Interruption Prompt Choice"
         " listed_games ListedGame ticket_by_code check_relay fingerprint open_witness Witness Address"
         " freeze_support restore_backup",
     ),

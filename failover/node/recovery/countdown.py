@@ -22,7 +22,7 @@ class Wait(Enum):
     FROZEN = "this computer was asleep or frozen"
     NETWORK_LOST = "this computer lost a network connection"
     NETWORK_UNKNOWN = "this computer could not check its own network"
-    NO_RELAY = "the connection used the internet or a VPN, and no relay confirms that this computer is online"
+    NO_RELAY = "an internet or VPN game needs a working relay for that"
     CHOSEN = "a player at this computer chose to wait"
     DISK = "this computer cannot save the game"
     SEVERAL_PEERS = "more than two computers were connected"

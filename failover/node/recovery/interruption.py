@@ -6,10 +6,21 @@ Every text calls the local computer "this computer", so that a gateway can subst
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 from failover.events import Event, GenerationBegan, GenerationMet, HostChanged, QuorumLost, QuorumRegained, Stopped
+from failover.ids import Generation
+from failover.node.recovery.prompt import Choice, ChoiceName, Prompt, Result
+
+LABELS: dict[ChoiceName, str] = {
+    "wait": "Keep waiting",
+    "alone": "Continue alone",
+    "keep": "Keep this game",
+    "rejoin": "Join the other game",
+}
+REJOIN_LOSS = "You give up all moves made in this copy since the split."
+"""It has no count, because the copy may keep running while the player decides."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +41,8 @@ class Outage:
     """Whether `Member.continue_alone` would end the pause."""
     lost_entries: int = 0
     """How many committed entries that call is known to lose."""
+    is_disk_failing: bool = False
+    """Whether this computer's own writes fail or hang, even if the game still runs."""
 
     def __str__(self) -> str:
         if self.problem:
@@ -58,6 +71,10 @@ class Interruption:
     """The latest details, with the countdown in whole seconds. They matter only while `is_paused`."""
     split: tuple[GenerationMet, ...] = ()
     """The members that have their own copy of the game. Those whose copy is running come first."""
+    is_kept: bool = False
+    """Whether the player has chosen to keep this copy of a split game. Set it with `dataclasses.replace`."""
+    episode: int = 0
+    """Increases when a quorum loss begins or ends, or either copy is replaced. That voids all earlier choices."""
 
     @property
     def is_paused(self) -> bool:
@@ -69,15 +86,76 @@ class Interruption:
         """Whether the first copy in `split` is running, and so can admit this member."""
         return bool(self.split) and self.split[0].has_host
 
+    @property
+    def other_generation(self) -> Generation | None:
+        """The first copy in `split`, to pass to `Member.rejoin`, or None if the game is not split."""
+        return self.split[0].generation if self.split else None
+
+    @property
+    def others(self) -> tuple[str, ...]:
+        """The names of the members in `other_generation`."""
+        return tuple(each.name for each in self.split if each.generation == self.other_generation)
+
+    @property
+    def seconds_left(self) -> int | None:
+        """The whole seconds until this member continues alone by itself, or None if no countdown is running."""
+        if not self.is_quorum_lost or self.outage.continues_in_s is None:
+            return None
+        return math.ceil(self.outage.continues_in_s)
+
+    @property
+    def text(self) -> str:
+        """The sentences about the split and the pause, or "" if there is neither."""
+        sentences = []
+        if self.split:
+            sentences.append(f"The game has split: {', '.join(self.others)} continued separately.")
+        if self.split and not self.can_rejoin:
+            sentences.append("That game cannot be joined while it is paused.")
+        if self.is_paused:
+            sentences.append(str(self.outage))
+        return " ".join(sentences)
+
+    @property
+    def offers(self) -> dict[ChoiceName, str]:
+        """The `Choice.name` of each choice that works now, with its `Choice.loss`."""
+        offers: dict[ChoiceName, str] = {}
+        if self.seconds_left is not None:
+            offers["wait"] = ""
+        if self.is_quorum_lost and self.outage.can_continue:
+            offers["alone"] = _describe_loss(self.outage.lost_entries)
+        if self.split and not self.is_paused and not self.is_kept:
+            offers["keep"] = ""
+        if self.can_rejoin and not self.outage.is_disk_failing:
+            offers["rejoin"] = REJOIN_LOSS
+        return offers
+
+    def prompt(self, on_choice: Callable[[Choice[Result]], Result]) -> Prompt[Result] | None:
+        """Return what to show, or None. `Choice.choose` calls `on_choice`, which must check `allows` first."""
+        if not self.is_paused and not self.split:
+            return None
+        choices = [Choice(name, LABELS[name], loss, self.episode, on_choice) for name, loss in self.offers.items()]
+        return Prompt(self.text, tuple(choices), self.seconds_left, is_urgent=self.is_paused or not self.is_kept)
+
+    def allows(self, choice: Choice[Result]) -> bool:
+        """Return whether a choice from an earlier prompt still works, and loses only what it showed."""
+        return choice._episode == self.episode and self.offers.get(choice.name) == choice.loss
+
     def after(self, event: Event) -> Interruption:
         """Return the status after one of the member's events."""
+        status = self._with_event(event)
+        is_same_split = status.other_generation == self.other_generation
+        is_same_pause = status.is_quorum_lost == self.is_quorum_lost
+        if is_same_split and is_same_pause and not isinstance(event, GenerationBegan | Stopped):
+            return status
+        return replace(status, episode=self.episode + 1, is_kept=self.is_kept and is_same_split)
+
+    def _with_event(self, event: Event) -> Interruption:
         match event:
             case QuorumLost():
-                return replace(self, is_quorum_lost=True, outage=replace(self.outage, missing=event.missing))
-            case QuorumRegained() | HostChanged():
+                outage = replace(self.outage, missing=event.missing, can_continue=not self.outage.is_disk_failing)
+                return replace(self, is_quorum_lost=True, outage=outage)
+            case QuorumRegained() | HostChanged() | GenerationBegan():
                 return replace(self, is_quorum_lost=False)
-            case GenerationBegan():
-                return replace(self, outage=replace(self.outage, can_continue=False))
             case GenerationMet():
                 split = [each for each in self.split if each.member != event.member]
                 if event.is_split:
@@ -103,6 +181,13 @@ def describe_unverified(name: str) -> str:
         f"The code leads to {name}'s game, but this computer cannot verify that it continues your saved game. "
         "Join it only if you trust the code."
     )
+
+
+def _describe_loss(entries: int) -> str:
+    if not entries:
+        return "You lose any moves that only the missing players have."
+    updates = "1 confirmed update" if entries == 1 else f"{entries} confirmed updates"
+    return f"You lose at least {updates} that only the missing players have."
 
 
 def describe_disks(others: Sequence[str]) -> str:

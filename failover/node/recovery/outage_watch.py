@@ -45,7 +45,7 @@ BACKLOG_S = 0.5
 """Datagrams that are read this soon after a disturbance may have waited in the socket, and prove no contact."""
 RELAY_SILENT_S = 3.0
 """The relay is pinged every second during a countdown, so this allows for one lost ping."""
-UNEXPLAINED = "the computers are connected, but cannot confirm moves. Check their disks and the network"
+UNEXPLAINED = "moves are not being confirmed. Check each computer's disk and network"
 
 ListNetworks = Callable[[bool], Awaitable[Networks | None]]
 """Returns this computer's networks, or None on failure. The argument is whether to bypass any cache."""
@@ -118,7 +118,7 @@ class OutageWatch:
     @property
     def outage(self) -> Outage:
         """The current details, for `Interruption.with_outage`."""
-        outage = self._find_cause()
+        outage = replace(self._find_cause(), is_disk_failing=self._stalls.is_disk_failing)
         if self._engine.view.quorum_loss is None or self._engine.is_stopped or self._generations.is_switching:
             return outage
         can_begin = not self._context.loop.command(Core.recovery_blocker)
@@ -127,7 +127,9 @@ class OutageWatch:
         decision = self._decide(lost_entries=outage.lost_entries, can_begin=can_begin)
         if isinstance(decision, Wait):
             return replace(outage, why_no_countdown=decision.value)
-        return replace(outage, continues_in_s=decision)
+        if decision is None:
+            return outage
+        return replace(outage, continues_in_s=decision, problem="")  # the partner's disk must not hide a countdown
 
     def keep_waiting(self) -> None:
         """Cancel the countdown. The next outage starts a new one."""

@@ -9,14 +9,17 @@ from typing import NoReturn
 import trio
 
 import failover
-from failover import Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
+from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
 from failover.node.recovery.game_search import GameSearch, search_of
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
+from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.reply import Reply
 
 PAUSE_POLL_S = 0.25
 ENDING_S = 2.0
+STALE_CHOICE = "The situation has changed, so that choice had no effect."
 
 
 class Connectivity:
@@ -32,6 +35,7 @@ class Connectivity:
         self.paused: Paused | None = None
         """The event that describes the current pause."""
         self.status = Interruption()
+        self._is_prompt_used = False
         self._last_met: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game, if any."""
         self._has_chosen_rejoin = False
@@ -45,6 +49,10 @@ class Connectivity:
     def split(self) -> tuple[GenerationMet, ...]:
         """The players who have their own copy of the game. Those whose copy is running come first."""
         return self.status.split
+
+    def on_prompt_read(self) -> None:
+        """From now on, wake the program whenever its prompt changes. Any thread may call this."""
+        self._is_prompt_used = True
 
     def on_opened(self, member: Member[RoomView]) -> None:
         """Handle a newly opened member, before any of its events."""
@@ -87,6 +95,22 @@ class Connectivity:
         member.rejoin(generation)
         self._has_chosen_rejoin = True
 
+    async def choose(self, choice: Choice[Reply[None]], member: Member[RoomView]) -> None:
+        """Act on a choice from a prompt. No other task runs between the check and the action."""
+        status = self.status.with_outage(self._outage())
+        if self._outages is None or not status.allows(choice):
+            raise InvalidMove(STALE_CHOICE)
+        match choice.name:
+            case "wait":
+                self._outages.keep_waiting()
+                self._set_status(status.with_outage(self._outage()))
+            case "alone":
+                await member.continue_alone(accept_loss=True)
+            case "keep":
+                self._set_status(replace(status, is_kept=True))
+            case "rejoin":
+                await self.rejoin(status.split[0].generation, member)
+
     async def keep_pause_current(self) -> NoReturn:
         """Report a stall, and repeat `Paused` whenever the reason or the missing players change.
 
@@ -119,23 +143,28 @@ class Connectivity:
 
     def _set_status(self, status: Interruption) -> None:
         split_before = self._split_event()
+        before = self.status
         self.status = status
+        if self._is_prompt_used and (status.text, status.offers) != (before.text, before.offers):
+            self._notifier.notify()
         if status.is_paused:
-            self._pause(status.outage)
+            # A terminal prints the prompt only after an event.
+            has_new_offer = status.offers.get("alone") not in (None, before.offers.get("alone"))
+            self._pause(status.outage, must_repeat=has_new_offer and self._is_prompt_used)
         elif self.paused:
             self.paused = None
             self._notifier.announce(Resumed())
         if self._split_event() != split_before:
             self._notifier.announce(self._split_event())
 
-    def _pause(self, outage: Outage) -> None:
+    def _pause(self, outage: Outage, *, must_repeat: bool) -> None:
         if outage.problem or outage.is_offline:  # the text of such a pause mentions no countdown
             paused = Paused(outage.missing, outage.is_offline, problem=outage.problem)
         elif outage.continues_in_s is not None:
             paused = Paused(outage.missing, continue_after_s=self._continue_after_s)
         else:
             paused = Paused(outage.missing, why_no_countdown=outage.why_no_countdown)
-        if self.paused is None or astuple(paused) != astuple(self.paused):
+        if must_repeat or self.paused is None or astuple(paused) != astuple(self.paused):
             self.paused = paused
             self._notifier.announce(paused)
 
