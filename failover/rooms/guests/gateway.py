@@ -46,6 +46,7 @@ REQUESTS_MAX = 32
 FREE_BYTES = 1024
 """The part of each body that does not count as "bytes", so that many guests can share an IP address."""
 APPROVAL_PAGE_WAIT_S = 1.0
+MOVES_LOST = "The game continued from another copy, so your latest moves were discarded."
 _COOKIE = "failover-guest"
 """Holds a token's hash. It only shows whose phone is downloading a file, and authorizes nothing."""
 _ANY_ORIGIN = ("access-control-allow-origin", "*")  # safe, because no request is authorized by a cookie
@@ -203,13 +204,17 @@ class Gateway:
         revision = fields.optional_count(body, "revision")
         event = fields.optional_count(body, "event")
         guest_id = (await self._authenticate(body, client, "poll")).id
-        if revision is not None and revision > self._member.state.room.revision:
-            if self._link.connectivity.paused:  # the guest keeps its newer state, but must learn of the pause
-                await trio.sleep(HEARTBEAT_S)
+        confirmed = fields.optional_count(body, "confirmed") or 0
+        if (revision or 0) > self._member.state.room.revision or self._lacks_call(guest_id, confirmed):
+            # An older client relies on getting a state whenever it does not wait.
+            accepts_heartbeat = "confirmed" in body or fields.typed(body, "wait", bool, True)
+            if self._link.connectivity.paused and accepts_heartbeat:
+                await trio.sleep(HEARTBEAT_S)  # the guest keeps its newer state, but must learn of the pause
                 return dumps(self._heartbeat() | {"revision": revision})
             # If this member is still behind afterwards, the room has lost moves through `continue_alone`.
             await self._member.read_barrier()
-        if fields.typed(body, "wait", bool, True):
+        has_lost_moves = self._lacks_call(guest_id, confirmed)
+        if fields.typed(body, "wait", bool, True) and not has_lost_moves:
             with trio.move_on_after(HEARTBEAT_S):
                 await self._link.notifier.wait_until(lambda: self._member.state.room.revision != revision)
         else:
@@ -222,6 +227,9 @@ class Gateway:
             if guest is None or guest.id != guest_id:
                 raise self._refusal(fields.token_hash(body))
             news = self._heartbeat() | self._reporter.events(view, guest, event)
+            if has_lost_moves:
+                news["has_lost_moves"] = True
+                news["announcements"].append(MOVES_LOST)
             news["basis"] = f"{view.generation.hex()}-{view.room.revision}"
             return f'{dumps(news)[:-1]},"state":{self._reporter.state(view.room, guest)}}}'
 
@@ -256,6 +264,10 @@ class Gateway:
 
     # --- helpers ---
 
+    def _lacks_call(self, guest_id: bytes, number: int) -> bool:
+        guest = self._member.state.room.guests.get(guest_id)
+        return guest is not None and guest.number < number
+
     async def _wait_for_call(self, guest_id: bytes, number: int) -> None:
         """Wait until a guest's call has been run, because a page that is unloading sends all calls at once."""
         while (guest := self._member.state.room.guests.get(guest_id)) is not None and guest.number < number:
@@ -287,16 +299,11 @@ class Gateway:
 
     def _interruption(self) -> str:
         """Return a sentence about the pause or the split, which only a player at a computer can end."""
-        connectivity = self._link.connectivity
-        computer = f"{self._link.name}'s computer"
-        if connectivity.split:
-            others = ", ".join(each.name for each in connectivity.split)
-            return f"The game has split: {others} continued separately. Choose on {computer} which game to keep."
-        if connectivity.paused is None:
-            return ""
-        if connectivity.paused.is_offline and not connectivity.paused.problem:
-            return f"The game is paused: {computer} is offline."
-        return str(connectivity.paused).replace("this computer", computer)
+        status = self._link.connectivity.status
+        text = status.text
+        if "rejoin" in status.offers and not status.is_kept:
+            text += " Choose on this computer which game to keep."
+        return text.replace("this computer", f"{self._link.name}'s computer")
 
     def _outcome(self, reply: bytes) -> dict[str, Any]:
         name, outcome = answers.parse_guest_answer_untrusted(reply)

@@ -70,6 +70,16 @@ def test_a_reload_repeats_the_pending_call_but_no_event_and_asks_for_no_older_vi
         ]
 
 
+def test_a_move_that_the_room_lacks_is_announced_once(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run("return room.send('say', {word: 'one'})")
+        until(browser, "requests.at(-1).confirmed === 2")
+        token = browser.run("return requests.at(-1).token")
+        visit(browser, f"{room.url}#token={token}&confirmed=3", "connected")  # as if from another copy's computer
+        until(browser, "room.notice.includes('moves were discarded') && requests.at(-1).confirmed === 0")
+
+
 def test_a_link_with_another_token_does_not_cost_the_seat(game, browser):
     with create_room(game, name="TV", plays=False) as room:
         play(browser, room)

@@ -100,6 +100,7 @@ class Room {
   #connectedMembers = [];
   #revision = null;
   #basis = null;
+  #confirmed = 0; // the number of the last accepted move, by which a member detects that its copy lacks it
   #event = null;
   #number = 0;
   #timers = [];
@@ -212,6 +213,7 @@ class Room {
     this.#token = null;
     this.#newToken = null;
     this.#revision = null;
+    this.#confirmed = 0;
     this.#calls = [];
     this.#announcement = null;
     const seat = { player: null, seat: null, view: null, actions: [] };
@@ -243,6 +245,7 @@ class Room {
     const own = tab.token === token ? tab : { calls: [] };
     this.#token = token;
     this.#revision = count("revision") ?? own.revision ?? null;
+    this.#confirmed = count("confirmed") ?? own.confirmed ?? 0;
     if (this.#event === null) this.#event = count("event") ?? own.event ?? null;
     this.#calls = own.calls.map((call) => ({ ...call, isUncertain: "number" in call.body }));
   }
@@ -335,7 +338,7 @@ class Room {
 
   #saveTab() {
     const calls = this.#calls.map(({ name, body }) => ({ name, body }));
-    const tab = { token: this.#token, revision: this.#revision, event: this.#event, calls };
+    const tab = { token: this.#token, revision: this.#revision, event: this.#event, confirmed: this.#confirmed, calls };
     save("sessionStorage", "failover.tab", this.#isMoving === "navigating" ? {} : tab);
   }
 
@@ -446,13 +449,16 @@ class Room {
       await this.#search;
       const origin = this.#origin;
       const body = { token: this.#token, revision: this.#revision, event: this.#event, wait: origin === polled };
+      body.confirmed = this.#confirmed;
       const timeoutMs = body.wait ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
       const response = await (this.player ? this.#attempt("poll", body, timeoutMs) : this.#askExplained("poll", body));
       if (response.status === 410 || response.status === 400) return response;
       polled = response.status === 200 ? origin : null;
       if (!polled) continue;
       if (!body.wait) this.#keepScreenAwake();
+      if (response.has_lost_moves && this.#confirmed === body.confirmed) this.#confirmed = 0;
       this.#update(response);
+      if (!this.player) polled = null; // a paused member that is behind has sent no state, so ask for it again
       if (response.is_paused) {
         const running = await this.#firstToAnswer(false);
         if (running && running !== this.#origin) this.#use(running);
@@ -572,6 +578,7 @@ class Room {
     this.#isMoving = "navigating";
     this.#saveTab();
     const seat = new URLSearchParams({ token: this.#token, revision: this.#revision, event: this.#event });
+    seat.set("confirmed", this.#confirmed);
     location.replace(`${this.#origin}${location.pathname}#${seat}`);
     await sleep(REQUEST_TIMEOUT_MS);
     if (this.#navigatedAt === began) this.#stopMoving();
@@ -635,6 +642,7 @@ class Room {
       await this.#until(() => this.#calls.length && this.player);
       const [call] = this.#calls;
       const response = await this.#deliver(call);
+      if (call.body.type === "move" && response.rejected === null) this.#confirmed = call.body.number;
       const hasLeft = call.body.type === "leave" && [200, 410].includes(response.status);
       // After `continue_alone`, the state may never reach this revision.
       const shown = this.#until(() => !(this.#revision < response.revision) || this.#isOut);

@@ -8,6 +8,7 @@ import pytest
 import trio
 
 from failover.rooms import saved_rooms
+from failover.rooms.guests.gateway import MOVES_LOST
 from failover.rooms.host.guest_presence import ABSENT_S
 from tests.integration.rooms.support.phones import Parlor
 from tests.support.tiers import long
@@ -119,6 +120,8 @@ async def test_a_member_that_is_cut_off_never_shows_an_older_view(wifi):
     assert (await ann.poll())["status"] == 503
     await second.until(lambda room: room.is_paused)
     assert (await ann.post("ping"))["is_paused"]
+    response = await ann.poll()
+    assert response["interruption"] and response["revision"] == ann.revision and "state" not in response
 
 
 async def test_a_guest_learns_why_the_game_is_interrupted(wifi):
@@ -134,7 +137,7 @@ async def test_a_guest_learns_why_the_game_is_interrupted(wifi):
     assert await interruptions() == ["", ""]
     laptops[0].turn_wifi_off()
     assert await interruptions() == [
-        f"The game is paused: {first}'s computer is offline.",
+        f"The game is paused: {first}'s computer is offline. Check its Wi-Fi or network cable.",
         f"The game is paused: waiting for {first} to reconnect.",
     ]
     for guest in guests:
@@ -142,6 +145,32 @@ async def test_a_guest_learns_why_the_game_is_interrupted(wifi):
         await guest.move("say", word="one")
     laptops[0].turn_wifi_on()
     assert (await interruptions())[0].startswith(f"The game has split: {second} continued separately.")
+
+
+async def test_a_guest_learns_whose_disk_is_full(wifi):
+    laptops, (ann, _) = await match(wifi, 2)
+    laptops[1].disk.fill()
+    assert (await ann.move("say", word="one"))["status"] == 503
+    for ann.laptop in laptops:
+        assert "the disk of TV2's computer is full" in (await ann.poll())["interruption"]
+
+
+async def test_a_guest_learns_through_any_member_that_a_rejoin_has_discarded_its_move(wifi):
+    laptops, guests = await match(wifi, 2)
+    await trio.sleep(2)
+    laptops[0].turn_wifi_off()
+    await trio.sleep(3)
+    for guest, laptop in zip(guests, laptops, strict=True):
+        guest.laptop = laptop
+        await laptop.room.continue_alone()
+        await guest.move("say", word="one")
+    laptops[0].turn_wifi_on()
+    await laptops[0].until(lambda room: room.is_split)
+    await laptops[0].room.rejoin()
+    await trio.sleep(5)
+    for guest, expected in zip(guests, ([MOVES_LOST], []), strict=True):
+        for guest.laptop in laptops:
+            assert (await guest.post("poll", confirmed=guest.number))["announcements"] == expected
 
 
 async def test_losing_a_member_disconnects_no_guest_but_locking_a_phone_does(wifi):
