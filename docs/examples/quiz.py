@@ -9,7 +9,18 @@ import sys
 import threading
 from dataclasses import dataclass, field
 
-from failover.rooms import Game, GameContext, InvalidMove, Room, StateChanged, move, open_room, timer
+from failover.rooms import (
+    Game,
+    GameContext,
+    InvalidMove,
+    Paused,
+    Room,
+    Split,
+    StateChanged,
+    move,
+    open_room,
+    timer,
+)
 
 SECONDS_PER_QUESTION = 30
 QUESTIONS = [
@@ -58,19 +69,16 @@ class Quiz(Game[Board]):
 
 def read_answers(room: Room[Board]) -> None:
     for line in sys.stdin:
-        match line.strip().lower():
-            case "alone":
-                room.continue_alone()
-            case "rejoin":
-                room.rejoin()
-            case text if room.view:
-                room.send(Quiz.answer, room.view.question, text)
+        text = line.strip().lower()
+        if (prompt := room.prompt) and (choice := prompt.find(text)):
+            choice.choose()
+        elif room.view:
+            room.send(Quiz.answer, room.view.question, text)
 
 
 async def main(name: str, code: str | None = None) -> None:
     async with open_room(Quiz, code, name=name) as room:
         print("Room code:", room.code)
-        print("If the game pauses, type 'alone' to continue. If it splits, type 'rejoin' to give up your copy.")
         if room.phase == "lobby":
             await room.ready()
         threading.Thread(target=read_answers, args=[room], daemon=True).start()
@@ -78,7 +86,9 @@ async def main(name: str, code: str | None = None) -> None:
             if room.phase == "over":
                 print("Final score:", room.result)
                 break
-            if not isinstance(event, StateChanged):
+            if isinstance(event, Paused | Split):
+                print(room.prompt or event)
+            elif not isinstance(event, StateChanged):
                 print(event)
             elif room.view:
                 seconds = room.time_left(Quiz.next_question) or 0

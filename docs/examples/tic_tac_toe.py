@@ -3,7 +3,18 @@
 import sys
 import threading
 
-from failover.rooms import Game, GameContext, InvalidMove, Room, StateChanged, create_room, join_room, move
+from failover.rooms import (
+    Game,
+    GameContext,
+    InvalidMove,
+    Paused,
+    Room,
+    Split,
+    StateChanged,
+    create_room,
+    join_room,
+    move,
+)
 
 LINES = [(0, 1, 2), (3, 4, 5), (6, 7, 8), (0, 3, 6), (1, 4, 7), (2, 5, 8), (0, 4, 8), (2, 4, 6)]
 
@@ -31,24 +42,23 @@ class TicTacToe(Game[list[str]]):
 
 def read_moves(room: Room[list[str]]) -> None:
     for line in sys.stdin:
-        match line.strip().lower():
-            case "alone":
-                room.continue_alone()
-            case "rejoin":
-                room.rejoin()
-            case cell:
-                room.send(TicTacToe.mark, cell)
+        text = line.strip().lower()
+        if (prompt := room.prompt) and (choice := prompt.find(text)):
+            choice.choose()
+        else:
+            room.send(TicTacToe.mark, text)
 
 
 def main(name: str, code: str = "") -> None:
     with join_room(TicTacToe, code, name=name) if code else create_room(TicTacToe, name=name) as room:
         print("Room code:", room.code)
-        print("If the game pauses, type 'alone' to continue. If it splits, type 'rejoin' to give up your copy.")
         room.ready()
         threading.Thread(target=read_moves, args=[room], daemon=True).start()
         while room.phase != "over" and not room.is_closed:
             for event in room.poll(timeout=1):
-                if not isinstance(event, StateChanged):
+                if isinstance(event, Paused | Split):
+                    print(room.prompt or event)
+                elif not isinstance(event, StateChanged):
                     print(event)
                 elif room.view:
                     print("{} {} {}\n{} {} {}\n{} {} {}\n".format(*room.view))

@@ -42,7 +42,8 @@ def draw(
     write(screen, "Arrows: steer    Space: dash", 22, GRAY, midright=(FIELD.right, 38))
     write(screen, notice, 20, WHITE, center=(FIELD.centerx, FIELD.bottom + 24))
     if banner:
-        screen.fill((70, 70, 90), FIELD.inflate(0, 80 - HEIGHT), pygame.BLEND_RGB_MULT)
+        height = rendered(banner, 32, WHITE).get_height() + 56
+        screen.fill((70, 70, 90), FIELD.inflate(0, height - HEIGHT), pygame.BLEND_RGB_MULT)
         write(screen, banner, 32, WHITE, center=FIELD.center)
     pygame.display.flip()
 
@@ -122,4 +123,4 @@ def write(screen: Surface, text: str, size: int, color: RGB, **anchor: tuple[flo
 
 @functools.lru_cache(64)
 def rendered(text: str, size: int, color: RGB) -> Surface:
-    return pygame.font.Font(None, size).render(text, True, color, wraplength=WIDTH)
+    return pygame.font.Font(None, size).render(text, True, color, wraplength=WIDTH - 40)

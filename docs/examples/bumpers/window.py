@@ -12,7 +12,9 @@ from model import World
 from rules import Bumpers
 
 from failover import FailoverError
-from failover.rooms import Room, StateChanged, create_room, join_room
+from failover.rooms import Paused, Room, Split, StateChanged, create_room, join_room
+
+CHOICE_KEYS = {"wait": "W", "alone": "C", "keep": "K", "rejoin": "J"}
 
 
 def play(room: Room[World], screen: pygame.Surface) -> None:
@@ -26,19 +28,21 @@ def play(room: Room[World], screen: pygame.Surface) -> None:
                 on_key(room, event.key)
         room.publish(drawing.held_direction())
         for room_event in room.poll():
-            if not isinstance(room_event, StateChanged):
+            if not isinstance(room_event, StateChanged | Paused | Split):
                 notice = str(room_event)
+        if room.prompt and not room.prompt.is_urgent:
+            notice = prompt_text(room)
         status = f"Room {room.code}    Host: {room.host_name[:12] or 'none'}"
         drawing.draw(screen, room.view, room.seat, status=status, banner=banner(room), notice=notice)
         clock.tick(60)
 
 
 def on_key(room: Room[World], key: int) -> None:
-    if key == pygame.K_c and room.is_paused:
-        room.continue_alone()
-    elif key == pygame.K_j and room.is_split:
-        room.rejoin()
-    elif key == pygame.K_RETURN and room.phase != "playing":
+    if room.prompt:
+        for choice in room.prompt.choices:
+            if key == pygame.key.key_code(CHOICE_KEYS[choice.name]):
+                choice.choose()
+    if key == pygame.K_RETURN and room.phase != "playing":
         room.ready()
     elif key == pygame.K_SPACE and room.phase == "playing":
         room.send(Bumpers.dash)
@@ -46,22 +50,23 @@ def on_key(room: Room[World], key: int) -> None:
         room.send(Bumpers.pause, not room.is_clock_stopped)
 
 
+def prompt_text(room: Room[World]) -> str:
+    if room.prompt is None:
+        return ""
+    choices = [f"{CHOICE_KEYS[choice.name]}: {choice}" for choice in room.prompt.choices]
+    return "\n".join([room.prompt.text, *choices])
+
+
 def banner(room: Room[World]) -> str:
     if room.is_closed:
         return "The room is closed."
-    if room.is_split and room.is_paused:
-        return "The game has split. Press J to join the other side, or C to continue."
-    if room.is_split:
-        return "The game has split. Press J to join the other side."
-    if room.pause and room.pause.is_offline:
-        return "This computer is offline. Reconnect it, or press C to continue alone."
-    if room.is_paused:
-        return "Waiting for the others. Press C to continue alone."
+    if room.prompt and room.prompt.is_urgent:
+        return prompt_text(room)
     if room.phase == "playing":
         return "Paused. Press P to continue." if room.is_clock_stopped else ""
     ready = [player.is_ready for player in room.lineup]
-    prompt = f"Press Enter when ready ({sum(ready)} of {len(ready)}). P pauses the match."
-    return f"{room.result} wins! {prompt}" if room.result else prompt
+    advice = f"Press Enter when ready ({sum(ready)} of {len(ready)}). P pauses the match."
+    return f"{room.result} wins! {advice}" if room.result else advice
 
 
 def main(name: str, code: str = "") -> None:

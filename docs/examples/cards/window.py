@@ -10,12 +10,13 @@ import pygame
 from eights import Card, Eights, Seen
 
 from failover import FailoverError
-from failover.rooms import Room, StateChanged, create_room, join_room, resume_room, saved_rooms
+from failover.rooms import Paused, Room, Split, StateChanged, create_room, join_room, resume_room, saved_rooms
 
-WIDTH, HEIGHT = 800, 560
+WIDTH, HEIGHT = 800, 640
 PILE = pygame.Rect(470, 110, 90, 126)
 DECK = pygame.Rect(600, 110, 90, 126)
 RANKS = {1: "A", 11: "J", 12: "Q", 13: "K"}
+CHOICE_KEYS = {"wait": "W", "alone": "C", "keep": "K", "rejoin": "J"}
 
 
 def hand_layout(hand: list[Card]) -> list[tuple[Card, pygame.Rect]]:
@@ -43,8 +44,8 @@ class Window:
                     self.on_click(event.pos)
             for room_event in self.room.poll():
                 if not isinstance(room_event, StateChanged):
-                    self.message = str(room_event)
-                    print(self.message)
+                    self.message = "" if isinstance(room_event, Paused | Split) else str(room_event)
+                    print(room_event)
             self.draw()
             clock.tick(30)
 
@@ -53,10 +54,10 @@ class Window:
             self.room.ready()
         elif key == pygame.K_b:
             self.room.add_bot()
-        elif key == pygame.K_c and self.room.is_paused:
-            self.room.continue_alone()
-        elif key == pygame.K_j and self.room.is_split:
-            self.room.rejoin()
+        elif self.room.prompt:
+            for choice in self.room.prompt.choices:
+                if key == pygame.key.key_code(CHOICE_KEYS[choice.name]):
+                    choice.choose()
 
     def on_click(self, position: tuple[int, int]) -> None:
         if self.room.view is None:
@@ -86,8 +87,11 @@ class Window:
             self.write("Draw", DECK.x + 23, DECK.y + 54)
             for card, rect in hand_layout(view.hand):
                 self.draw_card(card, rect)
-        self.write(self.prompt(), 20, 480, "gold")
-        self.write(self.message, 20, 515)
+        self.write(self.advice(), 20, 470, "gold")
+        self.write(self.message, 20, 495)
+        if room.prompt:
+            choices = [f"{CHOICE_KEYS[choice.name]}: {choice}" for choice in room.prompt.choices]
+            self.write("\n".join([room.prompt.text, *choices]), 20, 535, "orange")
         pygame.display.flip()
 
     def protection(self) -> str:
@@ -97,15 +101,10 @@ class Window:
             return "Play continues if a game crashes, but pauses briefly if a computer or its connection is lost."
         return ""
 
-    def prompt(self) -> str:
+    def advice(self) -> str:
         room = self.room
-        if room.is_split:
-            alternative = ", or C to continue" if room.is_paused else ""
-            return f"The game has split. Press J to join the other side{alternative}."
-        if room.pause and room.pause.is_offline:
-            return "This computer is offline. Reconnect it, or press C to continue alone."
         if room.is_paused:
-            return "Wait for the others, or press C to continue alone."
+            return ""
         if room.phase == "over":
             return f"{room.result} Press R for a rematch."
         if room.phase != "playing":
@@ -123,7 +122,7 @@ class Window:
         self.write(card.suit, rect.x + 3, rect.y + 54, color)
 
     def write(self, text: str, x: int, y: int, color: str = "white") -> None:
-        self.screen.blit(self.font.render(text, True, color), (x, y))
+        self.screen.blit(self.font.render(text, True, color, wraplength=WIDTH - x), (x, y))
 
 
 def enter_room(name: str, code: str) -> Room[Seen]:

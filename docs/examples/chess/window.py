@@ -18,8 +18,18 @@ from typing import get_args
 import pyglet
 from pyglet.customtypes import AnchorX
 
-from failover import FailoverError
-from failover.rooms import Room, StateChanged, create_room, join_room, resume_room, saved_rooms
+from failover import FailoverError, Prompt
+from failover.rooms import (
+    Paused,
+    Reply,
+    Room,
+    Split,
+    StateChanged,
+    create_room,
+    join_room,
+    resume_room,
+    saved_rooms,
+)
 
 try:
     import chess
@@ -35,6 +45,7 @@ WIDTH, HEIGHT = 940, 660
 SQUARE, BOARD_X, BOARD_Y = 64, 36, 84
 PANEL_X, PANEL_WIDTH = 576, 340
 MOVE_ROWS = 12
+CHOICE_Y = {"wait": 380, "keep": 380, "alone": 324, "rejoin": 232}  # fixed, so no button moves under the mouse
 CARD, BUTTON, GREEN = (48, 46, 43), (70, 67, 63), (92, 132, 56)
 LIGHT, DARK, LIGHT_MARKED, DARK_MARKED = (240, 217, 181), (181, 136, 99), (205, 210, 106), (170, 162, 58)
 WHITE, GRAY, GOLD, RED = (238, 236, 232), (160, 156, 150), (240, 196, 92), (224, 96, 80)
@@ -51,6 +62,7 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         pyglet.gl.glClearColor(0.14, 0.137, 0.13, 1)
         self.room = room
         self.message = ""
+        self.is_prompt_open = False  # whether the player has reopened a prompt that is not urgent
         self.selected: chess.Square | None = None
         self.promotion = ""  # a pawn's move, such as "e7e8", while the player chooses the new piece
         self.scroll = 0  # how many rows of the move list are hidden at the bottom
@@ -62,9 +74,9 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
     def update(self, _: float) -> None:
         events = self.room.poll()
         for event in events:
-            if not isinstance(event, StateChanged):
+            if not isinstance(event, StateChanged | Paused | Split):
                 self.message = str(event)
-        if events:
+        if events or self.room.prompt != self.prompt:
             self.build()
         for label, read in self.changing:
             if label.text != (text := read()):
@@ -99,6 +111,9 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         self.room.send(Chess.play, uci)
         self.promotion, self.scroll = "", 0
 
+    def toggle_prompt(self) -> None:
+        self.is_prompt_open = not self.is_prompt_open
+
     def leave(self) -> None:
         self.room.leave()
         pyglet.app.exit()
@@ -107,6 +122,8 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
 
     def build(self) -> None:
         room, match = self.room, self.room.view
+        self.prompt = room.prompt
+        is_asking = self.prompt is not None and (self.prompt.is_urgent or self.is_prompt_open)
         self.batch = pyglet.graphics.Batch()
         self.drawn: list[object] = []  # pyglet draws an object only while something refers to it
         self.targets: list[tuple[pyglet.shapes.Rectangle, Action]] = []
@@ -117,8 +134,6 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         code = self.text("", PANEL_X, 636, size=14)
         self.changing.append((code, lambda: f"Room code: {room.code}" if room.code else "Connecting..."))
         self.text(self.message[:120], BOARD_X, 14, GOLD, size=10)
-        if room.spectators and room.phase != "over":  # after a match, some of them may be in the next lineup
-            self.text(f"Watching: {', '.join(room.spectators)}"[:44], PANEL_X, 48, GRAY, size=10)
         self.changing.append((self.text("", PANEL_X, 614, GRAY, size=9), lambda: REACH[room.reach]))
         if match is None:
             board = chess.Board() if room.phase == "lobby" else chess.Board.empty()
@@ -128,23 +143,31 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
             self.build_board(match.board(), is_flipped=bottom != match.white, is_my_turn=is_my_turn)
             self.build_player(match, bottom, 30)
             self.build_player(match, 1 - bottom, 608)
-            self.build_moves(match.moves, MOVE_ROWS if room.phase == "playing" else 3)
+            if not is_asking:
+                self.build_moves(match.moves, MOVE_ROWS if room.phase == "playing" else 3)
         if room.is_closed:
             self.headline("The room is closed.")
-        elif room.is_paused and room.is_split:
-            self.headline("The game has split.")
-            self.buttons(BOARD_Y, {"Continue alone": room.continue_alone, "Join the other side": room.rejoin})
-        elif room.is_paused or room.phase == "connecting":
-            is_offline = room.pause is not None and room.pause.is_offline
-            self.headline("This computer is offline." if is_offline else "Waiting for the others.")
-            self.buttons(BOARD_Y, {"Continue alone": room.continue_alone, "Leave": self.leave})
-        elif room.is_split:
-            self.headline("The game has split.")
-            self.buttons(BOARD_Y, {"Join the other side": room.rejoin, "Leave": self.leave})
+        elif self.prompt and is_asking:
+            self.build_prompt(self.prompt)
+        elif room.phase == "connecting":
+            self.headline("Waiting for the others.")
+            self.buttons(BOARD_Y, {"Leave": self.leave})
         elif room.phase == "playing" and match is not None:
             self.build_match(match)
         else:
             self.build_lobby()
+        if self.prompt and not self.prompt.is_urgent:
+            self.buttons(30, {"Back" if is_asking else "The game has split...": self.toggle_prompt})
+        elif room.spectators and room.phase != "over":  # after a match, some of them may be in the next lineup
+            self.text(f"Watching: {', '.join(room.spectators)}"[:44], PANEL_X, 48, GRAY, size=10)
+
+    def build_prompt(self, prompt: Prompt[Reply[None]]) -> None:
+        self.paragraph(prompt.text, 590, GOLD, size=12)
+        for choice in prompt.choices:
+            y = CHOICE_Y[choice.name]
+            self.buttons(y, {choice.label: choice.choose})
+            self.paragraph(choice.loss, y - 4, GRAY, size=10)
+        self.buttons(BOARD_Y, {"Leave": self.leave})
 
     def build_board(self, board: chess.Board, is_flipped: bool, is_my_turn: bool) -> None:
         last = [board.peek().from_square, board.peek().to_square] if board.move_stack else []
@@ -247,6 +270,12 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
 
     def headline(self, text: str) -> None:
         self.text(text, PANEL_X, 580, GOLD, size=13)
+
+    def paragraph(self, text: str, top: int, color: RGB, size: int) -> None:
+        label = self.text(text, PANEL_X, top, color, size)
+        label.width = PANEL_WIDTH
+        label.multiline = True
+        label.anchor_y = "top"
 
     def buttons(self, y: int, actions: Mapping[str, Action], chosen: str = "") -> None:
         step = (PANEL_WIDTH + 8) // len(actions)
