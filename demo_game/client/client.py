@@ -21,11 +21,11 @@ from demo_game.client.attack_queue import AttackQueue
 from demo_game.client.calls import Call, Calls
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line, opening_error, sentence
-from demo_game.client.host_changes import HostChanges, Outage
+from demo_game.client.host_changes import HostChanges
 from demo_game.client.host_crash import CRASH, crash
 from demo_game.client.replay_saver import ReplaySaver
 from demo_game.client.seat import SeatKeeper, new_order, send, send_order, table_of
-from demo_game.client.split import JOINING
+from demo_game.client.split import JOINING, split_notice
 from demo_game.play.home_folder import STORAGE, has_game, remove_game
 from demo_game.play.host_change_text import OTHER_IS_PAUSED
 from demo_game.play.host_function import server
@@ -95,7 +95,7 @@ class Client:
         self._seat: SeatKeeper | None = None
         """None until the member has opened."""
         self._task: Future[None] | None = None
-        self._sampled: tuple[float, failover.Status, Outage] | None = None
+        self._sampled: tuple[float, failover.Status, failover.Outage] | None = None
         """The status that `poll` has yet to process, and when it was taken."""
         self._journaled = {"ticket": "", "code": ""}
         self._survives_crash = False
@@ -320,7 +320,9 @@ class Client:
         """
         clock = self.table.clock
         key = (clock.epoch, clock.used_ms, clock.mark_ms)
-        runs = self.host_changes.quorum is None and (self.status is None or self.status.host is not None)
+        runs = not self.host_changes.interruption.is_paused and (
+            self.status is None or self.status.host is not None
+        )
         if key != self._turn_mark[0] or not runs:
             self._turn_mark = key, now
         return clock.used_ms + int((now - self._turn_mark[1]) * 1_000)
@@ -402,9 +404,9 @@ class Client:
             self._is_giving_up = False
             self._report(error)
 
-        if (generation := self.host_changes.split.generation) is None:
+        if (generation := self.host_changes.interruption.other_generation) is None:
             self._notify("The game is not split, so there is no other game to join.")
-        elif not self.host_changes.split.can_rejoin:
+        elif not self.host_changes.interruption.can_rejoin:
             self._notify(OTHER_IS_PAUSED)
         else:
             self._is_giving_up = True
@@ -476,8 +478,8 @@ class Client:
         log.info("%s", event)
         values = {each.name: str(getattr(event, each.name)) for each in fields(event)}
         self.config.journal.write("event", event=type(event).__name__, **values)
+        notice = split_notice(self.host_changes.interruption, event)
         self.host_changes.on_event(event, self.table, now)
-        notice = self.host_changes.split.on_event(event)
         if not (self.is_rejoining and notice == JOINING):  # the member also stops in order to abandon a rejoin
             self._notify(notice)
         match event:
@@ -485,7 +487,7 @@ class Client:
                 self.is_rejoining, self._is_giving_up = True, False
                 self.host_changes, self.status = HostChanges(self.me), None
                 self.lasting_ticket = ""  # the other copy of the game may not know it
-            case failover.GenerationMet() if not self.host_changes.split.can_rejoin:
+            case failover.GenerationMet() if not self.host_changes.interruption.can_rejoin:
                 self._is_giving_up = False  # the other side may have given up first
             case failover.Stopped(error=error):
                 self.failure, self.was_removed = error, error is None
@@ -548,8 +550,7 @@ class Client:
             if table_of(member).hosts > 0:
                 self.is_rejoining = False
             status = member.status()
-            outage = Outage(member.missing_voters, watch.is_offline, watch.continues_in_s)
-            self._sampled = self._clock(), status, outage
+            self._sampled = self._clock(), status, watch.outage
             self._wake()
             await trio.sleep(STATUS_S if status.host is not None else STATUS_S / 4)
 

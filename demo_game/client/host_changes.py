@@ -8,13 +8,11 @@ This module does not read a clock: callers pass in the current time.
 
 from __future__ import annotations
 
-import math
 from collections import deque
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 import failover
-from demo_game.client.split import Split
 from demo_game.play.host_change_text import CAUSE_VERBS, NO_REROLL
 from demo_game.rules import luck
 from demo_game.table.table import Line, LineKind, Phase, Table
@@ -86,15 +84,6 @@ class HostChange:
         return bool(self.seal_before) and self.seal_before == self.seal_after
 
 
-@dataclass(frozen=True, slots=True)
-class Outage:
-    """The details of a quorum loss that change while it lasts."""
-
-    missing: tuple[str, ...] = ()
-    is_offline: bool = False
-    continues_in_s: float | None = None
-
-
 class HostChanges:
     """Records host migrations, any loss of quorum and any split."""
 
@@ -102,9 +91,8 @@ class HostChanges:
         self.me = me
         """This member's ID, or empty until it is known. Announcements refer to this member as "you"."""
         self.recent: deque[HostChange] = deque(maxlen=MIGRATIONS_MAX)
-        self.quorum: failover.QuorumLost | None = None
-        self.outage = Outage()
-        self.split = Split()
+        self.interruption = failover.Interruption()
+        self._last_loss = failover.QuorumLost(0, 0)
         self.note = ""
         """The text of a permanent warning, such as a warning that the members' game states differ."""
         self.no_host_since: float | None = None
@@ -133,19 +121,20 @@ class HostChanges:
         elif self.no_host_since is None and (not self.recent or self.recent[-1].at <= sampled_at):
             self.no_host_since = now
 
-    def on_outage(self, outage: Outage) -> None:
-        """Record the latest details, and keep the list of missing players current."""
-        self.outage = outage
-        if self.quorum is not None and outage.missing:
-            reachable = max(0, self.quorum.voters - len(outage.missing))
-            self.quorum = replace(self.quorum, reachable=reachable, missing=outage.missing)
+    def on_outage(self, outage: failover.Outage) -> None:
+        """Record the latest details of a pause."""
+        self.interruption = self.interruption.with_outage(outage)
 
     @property
-    def countdown_s(self) -> int | None:
-        """The whole seconds until this member continues alone by itself, or None if it waits."""
-        if self.quorum is None or self.outage.continues_in_s is None:
+    def quorum(self) -> failover.QuorumLost | None:
+        """The current quorum loss, with the players who are missing now, or None."""
+        if not self.interruption.is_quorum_lost:
             return None
-        return max(1, math.ceil(self.outage.continues_in_s))
+        missing = self.interruption.outage.missing
+        if not missing:
+            return self._last_loss
+        voters = self._last_loss.voters
+        return failover.QuorumLost(max(0, voters - len(missing)), voters, missing)
 
     def failed_hosts(self, now: float) -> set[bytes]:
         """Return the members that have just lost the host role by crashing or timing out."""
@@ -163,6 +152,7 @@ class HostChanges:
 
     def on_event(self, event: failover.Event, table: Table, now: float) -> None:
         """Handle an event from the member, recording any host migration, quorum change or state divergence."""
+        self.interruption = self.interruption.after(event)
         match event:
             case failover.HostChanged():
                 self.no_host_since = None
@@ -170,16 +160,14 @@ class HostChanges:
                     self._on_host_changed(event, table, now)
                 self._last_host = event.host
             case failover.QuorumLost():
-                self.quorum, self.chose_to_wait = event, False
-            case failover.QuorumRegained() | failover.GenerationBegan():
-                self.quorum = None
+                self._last_loss = event
+                self.chose_to_wait = False
             case failover.StateDiverged():
                 self.note = f"{self.name_of(event.member, table)} is out of sync since entry {event.index}."
             case _:
                 pass
 
     def _on_host_changed(self, event: failover.HostChanged, table: Table, now: float) -> None:
-        self.quorum = None
         # Take the old host from the previous `HostChanged` event, if there was one. The game state is only a
         # fallback, because a host that failed quickly may never have been recorded there.
         old = self._last_host or self._last.host

@@ -1,4 +1,4 @@
-"""Tracks whether the game has split, and words the notices about splits and rejoining.
+"""Words the notices about splits and rejoining.
 
 `Member.continue_alone` starts a second copy of the game. When two copies meet, the library usually moves one side
 into the other's game by itself. The game is *split* if that would discard moves, even those of a paused copy.
@@ -13,49 +13,21 @@ from demo_game.play.host_change_text import NOT_SPLIT, list_names
 JOINING = "Joining the game that continued without you…"
 
 
-class Split:
-    """The members that are playing their own copy of the game, according to one member's events."""
+def split_text(status: failover.Interruption) -> str:
+    """Return a sentence that announces the split, or "" if there is none."""
+    return f"The game has split: {list_names(status.others)} continued separately." if status.split else ""
 
-    def __init__(self) -> None:
-        self._met: dict[failover.MemberId, failover.GenerationMet] = {}
 
-    @property
-    def generation(self) -> failover.Generation | None:
-        """The other game, or None if there is no split. If there are several, a running one comes first."""
-        running_first = sorted(self._met.values(), key=lambda each: not each.has_host)
-        return next((each.generation for each in running_first), None)
-
-    @property
-    def can_rejoin(self) -> bool:
-        """Whether the other game is running, and so can admit this player."""
-        return any(each.has_host for each in self._met.values())
-
-    @property
-    def names(self) -> str:
-        """The names of the members in the other game, as in "Ada and Ben"."""
-        return list_names([each.name for each in self._met.values() if each.generation == self.generation])
-
-    @property
-    def text(self) -> str:
-        """A sentence that announces the split, or "" if there is none."""
-        return f"The game has split: {self.names} continued separately." if self._met else ""
-
-    def on_event(self, event: failover.Event) -> str:
-        """Record an event, and return the notice that it calls for, or "" if it calls for none."""
-        before = self.text
-        match event:
-            case failover.GenerationMet(is_split=True):
-                self._met[event.member] = event
-            case failover.GenerationMet():
-                self._met.pop(event.member, None)
-            case failover.Stopped():
-                self._met.clear()
-                return JOINING if isinstance(event.error, failover.Superseded) else ""
-            case failover.Rejoined():
-                return f"You joined the other game. {_discarded(event)}"
-            case _:
-                pass
-        return "" if self.text == before else self.text or NOT_SPLIT
+def split_notice(before: failover.Interruption, event: failover.Event) -> str:
+    """Return the notice that an event calls for, or "" if it calls for none."""
+    if isinstance(event, failover.Stopped):
+        return JOINING if isinstance(event.error, failover.Superseded) else ""
+    if isinstance(event, failover.Rejoined):
+        return f"You joined the other game. {_discarded(event)}"
+    text = split_text(before.after(event))
+    if text == split_text(before):
+        return ""
+    return text or NOT_SPLIT
 
 
 def _discarded(event: failover.Rejoined) -> str:

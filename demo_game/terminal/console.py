@@ -22,6 +22,7 @@ from demo_game.client.client import Client
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line
 from demo_game.client.host_changes import HostChange
+from demo_game.client.split import split_text
 from demo_game.play.host_change_text import OFFLINE, OTHER_IS_PAUSED, WHY_WAIT, awaited_players
 from demo_game.play.network_text import WITH_OPTION, code_reach
 from demo_game.portability import stdin_is_terminal
@@ -99,7 +100,7 @@ class Terminal:
         self._update_screen(client)
         # Lines are handled one at a time, so that a script's commands take effect in order. Without a quorum, a
         # request stays in flight, but the player must still be able to type `alone`.
-        is_due = client.is_idle or client.host_changes.quorum is not None
+        is_due = client.is_idle or client.host_changes.interruption.is_paused
         if self.typed and self.typed[0].strip().lower() == "quit":
             return not is_due and client.pending is not None
         if self.typed and is_due:
@@ -171,7 +172,7 @@ class Terminal:
                 client.keep_waiting()
             case ["rejoin"]:
                 client.rejoin()
-            case _ if client.host_changes.quorum is not None:
+            case _ if client.host_changes.interruption.is_paused:
                 self._status = []  # prints the reason for the pause again
             case ["code"] if client.code:
                 self._status = []
@@ -229,23 +230,28 @@ def _status_lines(client: Client) -> list[str]:
         lines.append(f"Warning: {client.crash_warning}")
     if client.crash_note and is_lobby:
         lines.append(client.crash_note)
-    if (lost := changes.quorum) is not None:
+    status = changes.interruption
+    if status.outage.problem:
+        lines.append(f"  {status.outage}")
+    elif (lost := changes.quorum) is not None:
         lines += _pause_lines(client, lost)
-    if changes.split.text:
-        lines += [changes.split.text, HOW_TO_REJOIN if changes.split.can_rejoin else f"  {OTHER_IS_PAUSED}"]
+    if status.split:
+        lines += [split_text(status), HOW_TO_REJOIN if status.can_rejoin else f"  {OTHER_IS_PAUSED}"]
     return lines
 
 
 def _pause_lines(client: Client, lost: failover.QuorumLost) -> list[str]:
-    changes = client.host_changes
+    status = client.host_changes.interruption
     awaited = awaited_players(lost).format(*lost.missing)
     lines = [f"  Waiting for {awaited} to reconnect ({lost.reachable} of {lost.voters} voters online)."]
-    if changes.outage.is_offline:
+    if status.outage.is_offline:
         lines = [f"  {OFFLINE}"]
+    elif status.outage.why_no_countdown:
+        lines.append(f"  Play does not continue by itself, because {status.outage.why_no_countdown}.")
     if not client.is_caught_up:
         lines.append(f"  {WHY_WAIT}")
-    if changes.countdown_s is None:
-        lines.append("  Keep waiting, or type  alone  to continue from this computer's copy of the game.")
-    else:  # the number is fixed, because each new line would interrupt the player's typing
+    if "wait" in status.offers:  # the number is fixed, because each new line would interrupt the player's typing
         lines.append(f"  Play continues within {client.config.continue_after_s:g} s, unless you type  wait")
+    elif "alone" in status.offers:
+        lines.append("  Keep waiting, or type  alone  to continue from this computer's copy of the game.")
     return lines

@@ -7,12 +7,14 @@ from collections.abc import Callable
 
 from demo_game.party.opening import PartyRoom
 from demo_game.party.rules import TIMER_FACTOR_MAX, SillyQuestions
+from failover import Choice
 from failover.rooms import (
     MoveRejected,
     Paused,
     PhaseChanged,
     Player,
     PlayerChanged,
+    Reply,
     RoomClosed,
     RoomEvent,
     SeatRequested,
@@ -25,6 +27,7 @@ PRESENCE_S = 7.0
 """After a resume, every phone counts as connected for five seconds, so nothing is known about them until then."""
 TIMER_FACTORS = 1, 2, 4, TIMER_FACTOR_MAX
 BOT_NAMES = "Beep", "Boop", "Clank", "Dot", "Fizz", "Gizmo", "Nuts", "Pixel", "Rusty", "Sprocket", "Widget", "Zap"
+CHOICE_KEYS = {"wait": "W", "alone": "C", "keep": "K", "rejoin": "J"}
 OLD_HOST = "The host has an older version of the game, which cannot do that."
 
 
@@ -59,7 +62,12 @@ class Controls:
         """The line above the keys."""
         if self._is_confirming:
             return "Press N again to end this game and start a new one."
-        return self._notice if self._clock() < self._notice_until else ""
+        notice = self._notice if self._clock() < self._notice_until else ""
+        prompt = self.room.prompt
+        if prompt is None or not self.is_running or (notice and not prompt.is_urgent):
+            return notice
+        losses = [f"{CHOICE_KEYS[each.name]}: {each.loss}" for each in prompt.choices if each.loss]
+        return " ".join([prompt.text, *losses])
 
     @property
     def is_running(self) -> bool:
@@ -82,18 +90,23 @@ class Controls:
     def keys(self) -> dict[str, str]:
         """Return the keys that work now, with their labels."""
         room = self.room
-        found = {}
-        if room.is_split:
-            found["J"] = "Join the other game"
-        if room.is_paused:
-            found["C"] = "Continue alone"
-        elif self.seat_request is not None:
-            return {"Y": "Give it the seat", "D": "Decline"}
-        elif self.selected is not None:
-            return {"Enter": f"Remove {self.selected.name}", "R": "Next player", "Esc": "Cancel"}
-        elif room.is_owner and not room.is_closed:
-            found |= self._owner_keys()
+        prompt = room.prompt
+        found = {key: choice.label for key, choice in self.choices().items()}
+        if not room.is_paused:
+            if self.seat_request is not None:
+                return {"Y": "Give it the seat", "D": "Decline"}
+            if self.selected is not None:
+                return {"Enter": f"Remove {self.selected.name}", "R": "Next player", "Esc": "Cancel"}
+            if room.is_owner and not room.is_closed and not (prompt and prompt.is_urgent):
+                found |= self._owner_keys()
         return found | {"N": "New game", "M": "Unmute" if self.is_muted else "Mute", "F11": "Full screen"}
+
+    def choices(self) -> dict[str, Choice[Reply[None]]]:
+        """Return the choices of the room's prompt, by their keys."""
+        if (prompt := self.room.prompt) is None:
+            return {}
+        # The keys are also buttons. In this order, a double click on a harmless one cannot hit one with a loss.
+        return {CHOICE_KEYS[each.name]: each for each in reversed(prompt.choices)}
 
     def _owner_keys(self) -> dict[str, str]:
         room = self.room
@@ -130,8 +143,10 @@ class Controls:
                 pass
             case PlayerChanged(change="disconnected" | "reconnected", seat=int()):
                 pass  # phones lock all the time, and the list of players shows it
-            case Paused() | Split() | RoomClosed():
-                self.notify(str(event), math.inf)  # until the next event, such as `Resumed`
+            case Paused() | Split():
+                self.notify("", 0)  # the prompt replaces any earlier notice
+            case RoomClosed():
+                self.notify(str(event), math.inf)
             case MoveRejected(move="new_game") if event.reason.startswith("Unknown move"):
                 self._replace_room()
             case MoveRejected() if event.reason.startswith("Unknown move"):
@@ -162,7 +177,9 @@ class Controls:
 
     def press(self, name: str) -> None:
         """Handle a key, which is named as in `keys`."""
-        if name in self.keys():
+        if name in self.keys() and (choice := self.choices().get(name)):
+            choice.choose()
+        elif name in self.keys():
             self._run_key(name)
         elif name == "Esc":
             self._confirm_until = -math.inf
@@ -186,10 +203,6 @@ class Controls:
                 self._lengthen_timers()
             case "Esc":
                 self.selected = None
-            case "C":
-                room.continue_alone()
-            case "J":
-                room.rejoin()
             case "N":
                 self._press_new_game()
             case "M":

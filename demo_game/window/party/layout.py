@@ -12,7 +12,7 @@ from demo_game.window.party.controls import Controls
 from demo_game.window.party.people import draw_invitation, draw_player
 from demo_game.window.party.stage import draw_results, draw_round
 from demo_game.window.party.style import GREEN, NIGHT, PANEL, PINK, QUIET, RAISED, WHITE, YELLOW, centered, grid
-from failover.rooms import Paused, SeatRequested
+from failover.rooms import SeatRequested
 
 REQUEST_HEIGHT = 76
 
@@ -45,7 +45,7 @@ def draw(page: Page, controls: Controls, age_s: float) -> Box | None:
 
     body = Box(40, 88, width - 80, height - 180)
     if not controls.is_running:
-        _interruption(page, room, body)
+        _interruption(page, controls, body)
         return None
     view = room.view
     if view is None or room.lobby.dismissed_match == room.match:
@@ -80,23 +80,24 @@ def _seat_request(page: Page, request: SeatRequested, box: Box) -> None:
     page.write(advice, box.middle[0], box.y + 55, 20, NIGHT, room=box.width - 30, anchor="center")
 
 
-def _interruption(page: Page, room: PartyRoom, body: Box) -> None:
+def _interruption(page: Page, controls: Controls, body: Box) -> None:
+    room = controls.room
     title = "Connecting…"
     if room.is_paused:
         title = "Paused"
     elif room.is_closed:
         title = "The room is closed"
-    centered(page, title, body.inset(0, body.height / 2 - 90), 72, bold=True)
-    if (pause := room.pause) is not None:
-        centered(page, _advice(pause), Box(body.x + 200, body.middle[1] + 70, body.width - 400, 80), 26, QUIET)
-
-
-def _advice(pause: Paused) -> str:
-    if pause.is_offline:
-        return "Connect this laptop to the Wi-Fi again, or press C to continue without the other laptops."
-    if pause.continue_after_s is not None:
-        return "The game continues without the missing laptop in a moment."
-    return "Run demo-game party again on the missing laptop, or press C to continue without it."
+    column = body.inset(120, 0)
+    middle = body.middle[1]
+    centered(page, title, Box(column.x, middle - 190, column.width, 140), 72, bold=True)
+    if (prompt := room.prompt) is None:
+        return
+    centered(page, prompt.text, Box(column.x, middle - 50, column.width, 110), 26, YELLOW)
+    lines = [f"{key}: {choice}" for key, choice in controls.choices().items()]
+    if (pause := room.pause) and pause.why_no_countdown:
+        lines.insert(0, "If the game was closed on the missing laptop, run demo-game party there again.")
+    for index, line in enumerate(lines):
+        centered(page, line, Box(column.x, middle + 80 + 40 * index, column.width, 36), 22, QUIET)
 
 
 def _lobby(page: Page, controls: Controls, body: Box) -> Box | None:
@@ -145,6 +146,8 @@ def _key_bar(page: Page, labels: dict[str, str], y: float) -> None:
     x = 40.0
     for key, label in labels.items():
         cap = Box(x, y, page.frame_context.measure(key, 16, True) + 20, 30)
+        if cap.right + 10 + page.frame_context.measure(label, 18, False) > page.frame_context.width:
+            return
         page.panel(cap, RAISED, radius=7, layer=0)
         page.write(key, *cap.middle, 16, WHITE, room=cap.width, bold=True, anchor="center")
         end = cap.right + 10 + page.write(label, cap.right + 10, cap.middle[1], 18, QUIET, room=400)

@@ -135,7 +135,7 @@ class Board(Screen):
         self._side.draw(page, side, shown.position, self.fields["chat"])
         # The banner for a lost quorum needs more space than the others. Let it cover the label that shows whose
         # turn it is.
-        left = 24 if client.host_changes.quorum is not None else 290
+        left = 24 if client.host_changes.interruption.is_paused else 290
         above = Box(left, 34, side.x - 24 - left, 46)
         # Autoplay needs no hints. To turn them off, pass the seat index of a spectator, which is -1.
         reader = client.place if client.config.plays is None else -1
@@ -350,7 +350,7 @@ class Board(Screen):
                 self.act(_SHORTCUTS[key])
             case "w" | "c" if self._has_no_quorum():
                 self.act("wait" if key == "w" else "alone")
-            case "j" if (client := self._context.client) is not None and client.host_changes.split.text:
+            case "j" if (client := self._context.client) is not None and client.host_changes.interruption.split:
                 self.act("split")
             case _:
                 return False

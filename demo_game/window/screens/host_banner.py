@@ -1,15 +1,16 @@
 """Chooses and draws the banner that reports the host's status.
 
-The banner is amber while the host is unresponsive, green after a host migration, and red without a quorum or
-while the game is split.
+The banner is amber while the host is unresponsive, green after a host migration, and red while the game is
+paused or split.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
+from demo_game.client.error_text import sentence
 from demo_game.client.host_changes import HostChanges
-from demo_game.play.host_change_text import NO_REROLL, OFFLINE, awaited_players, players_needed
+from demo_game.play.host_change_text import NO_REROLL, OFFLINE, awaited_players, list_names, players_needed
 from demo_game.rules.palette import TEXT, Colour
 from demo_game.table.table import Phase, Table
 from demo_game.window.drawing.page import Box, Page
@@ -32,6 +33,7 @@ If the text is too wide even for the smallest, the sentence about the dice moves
 shortened only as a last resort.
 """
 LINE_HEIGHT = 19.0
+SPLIT_OPTIONS = ("split", "Options (J)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +47,8 @@ class Banner:
     names: tuple[str, ...] = ()
     actions: tuple[tuple[str, str], ...] = ()
     """The banner's buttons, as (action name, label) pairs."""
+    detail: str = ""
+    """A second line, if any."""
 
     @property
     def text(self) -> str:
@@ -54,31 +58,44 @@ class Banner:
 
 def choose_banner(changes: HostChanges, now: float, table: Table) -> Banner | None:
     """Return the banner to show, or None if there is nothing to report."""
-    options = ("split", "Options (J)")
-    if (lost := changes.quorum) is not None:
-        awaited, names = awaited_players(lost), lost.missing
-        if len(names) > NAMES_MAX:
-            needed = players_needed(lost)
-            awaited, names = "1 player" if needed == 1 else f"{needed} players", ()
-        alone = ("alone", "Continue alone (C)")
-        if changes.split.generation is not None:
-            return Banner("alone", "Paused and split from {}", (changes.split.names,), (options, alone))
-        if changes.outage.is_offline:
-            return Banner("alone", OFFLINE, (), (alone,))
-        if changes.countdown_s is not None:
-            message = f"Waiting for {awaited}. Continuing in {changes.countdown_s} s"
-            return Banner("alone", message, names, (("wait", "Keep waiting (W)"), alone))
-        if changes.chose_to_wait:
-            return Banner("alone", f"Waiting for {awaited}…", names, (alone,))
-        return Banner("alone", f"Waiting for {awaited} to reconnect", names, (("wait", "Wait (W)"), alone))
+    status = changes.interruption
+    if status.is_paused:
+        return _pause_banner(changes)
     if changes.no_host_since is not None and now - changes.no_host_since >= NO_HOST_BANNER_DELAY_S:
         paused = ", clock paused" if table.phase is Phase.PLAY else ""
         return Banner("silent", f"Host not responding ({now - changes.no_host_since:.1f} s){paused}")
     if changes.recent and now < changes.recent[-1].at + BANNER_S:
         return Banner("moved", *changes.announcement(changes.recent[-1], table))
-    if changes.split.generation is not None:
-        return Banner("alone", "The game has split from {}", (changes.split.names,), (options,))
+    if status.split:
+        return Banner("alone", "The game has split from {}", (list_names(status.others),), (SPLIT_OPTIONS,))
     return Banner("alone", "{}", (changes.note,)) if changes.note else None
+
+
+def _pause_banner(changes: HostChanges) -> Banner:
+    status = changes.interruption
+    outage = status.outage
+    alone = (("alone", "Continue alone (C)"),) if "alone" in status.offers else ()
+    if outage.problem or (lost := changes.quorum) is None:
+        return Banner("alone", "The game is paused", (), alone, sentence(outage.problem))
+    if status.split:
+        return Banner("alone", "Paused and split from {}", (list_names(status.others),), (SPLIT_OPTIONS, *alone))
+    if outage.is_offline:
+        return Banner("alone", OFFLINE, (), alone)
+    awaited = awaited_players(lost)
+    names = lost.missing
+    if len(names) > NAMES_MAX:
+        needed = players_needed(lost)
+        awaited = "1 player" if needed == 1 else f"{needed} players"
+        names = ()
+    if "wait" in status.offers:
+        message = f"Waiting for {awaited}. Continuing in {status.seconds_left} s"
+        return Banner("alone", message, names, (("wait", "Keep waiting (W)"), *alone))
+    if changes.chose_to_wait:
+        return Banner("alone", f"Waiting for {awaited}…", names, alone)
+    message = f"Waiting for {awaited} to reconnect"
+    if outage.why_no_countdown:
+        return Banner("alone", message, names, alone, f"No countdown: {outage.why_no_countdown}")
+    return Banner("alone", message, names, (("wait", "Wait (W)"), *alone))
 
 
 def banner(page: Page, context: ScreenContext, box: Box) -> bool:
@@ -94,7 +111,7 @@ def banner(page: Page, context: ScreenContext, box: Box) -> bool:
         return False
     if shown.tone == "silent":
         page.redraw_in(0.1)
-    elif client is not None and client.host_changes.quorum is not None:
+    elif client is not None and client.host_changes.interruption.is_paused:
         page.redraw_in(0.25)  # the countdown and the reason change without an event
     buttons = [(name, text, page.frame_context.measure(text, 15.0, False) + 32) for name, text in shown.actions]
     beside = sum(width + 10 for _, _, width in buttons)
@@ -120,6 +137,9 @@ def banner(page: Page, context: ScreenContext, box: Box) -> bool:
 
 def _fit(page: Page, shown: Banner, room: float) -> tuple[list[str], float]:
     """Return the lines and the font size with which the banner's text fits the width `room`."""
+    if shown.detail:
+        first = page.format_to_fit(shown.message, shown.names, SIZES[-1], room, bold=True)
+        return [first, shown.detail], SIZES[-1]
     for size in SIZES:
         if page.frame_context.measure(shown.text, size, True) <= room:
             return [shown.text], size

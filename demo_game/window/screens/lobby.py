@@ -358,7 +358,7 @@ class Lobby(Screen):
                     self.act("start")
             case "t":
                 self._context.focus = "chat"
-            case "j" if client.host_changes.split.text:
+            case "j" if client.host_changes.interruption.split:
                 self.act("split")
             case "f1":
                 self.act("rules")

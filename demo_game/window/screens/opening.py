@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import failover
+from demo_game.client.error_text import sentence
 from demo_game.play.host_change_text import OFFLINE, WHY_WAIT, awaited_players
 from demo_game.rules.palette import QUIET, SEATS
 from demo_game.table.table import Phase
@@ -25,14 +26,14 @@ class OpeningScreen(Screen):
         self._since = context.now()
 
     @property
-    def _lost(self) -> failover.QuorumLost | None:
+    def _status(self) -> failover.Interruption:
         client = self._context.client
-        return client.host_changes.quorum if client is not None else None
+        return client.host_changes.interruption if client is not None else failover.Interruption()
 
     def page(self, frame_context: FrameContext) -> Page:
         page = Page(frame_context)
         page.redraw_in(0.25)
-        width, height = (640, 380) if self._lost else (520, 240)
+        width, height = (640, 380) if self._status.is_paused else (520, 240)
         box = Box((frame_context.width - width) / 2, (frame_context.height - height) / 2, width, height)
         page.card(box)
         page.write(self._heading(), box.middle[0], box.y + 60, 22.0, room=width - 40, bold=True, anchor="center")
@@ -42,15 +43,15 @@ class OpeningScreen(Screen):
             page.draw(
                 glyphs.glyph(colour, box.middle[0] - 126 + 36 * colour, box.y + 116, 20.0, ink(shade, alpha)), 2
             )
-        if self._lost:
-            self._offer_choice(page, self._lost, Box(box.x + 34, box.y + 150, width - 68, height - 176))
+        if self._status.is_paused:
+            self._offer_choice(page, Box(box.x + 34, box.y + 150, width - 68, height - 176))
         else:
             page.button("cancel", Box(box.middle[0] - 90, box.bottom - 70, 180, 44), "Cancel", "")
         return page
 
     def _heading(self) -> str:
         client = self._context.client
-        if self._lost:
+        if self._status.is_paused:
             return "The game is paused"
         if client is not None and client.is_rejoining:
             return "Joining the other game…"
@@ -62,21 +63,29 @@ class OpeningScreen(Screen):
             else "Opening the table…"
         )
 
-    def _offer_choice(self, page: Page, lost: failover.QuorumLost, box: Box) -> None:
-        names = awaited_players(lost).format(*(page.truncated(name, 16.0, 170) for name in lost.missing))
+    def _reason(self, page: Page) -> str:
         client = self._context.client
-        is_offline = client is not None and client.host_changes.outage.is_offline
-        reason = OFFLINE if is_offline else f"Waiting for {names} to reconnect."
-        y = page.paragraph(reason, Box(box.x, box.y, box.width, 54), 16.0)
+        outage = self._status.outage
+        if outage.problem or client is None or (lost := client.host_changes.quorum) is None:
+            return sentence(outage.problem)
+        if outage.is_offline:
+            return OFFLINE
+        names = awaited_players(lost).format(*(page.truncated(name, 16.0, 170) for name in lost.missing))
+        return f"Waiting for {names} to reconnect."
+
+    def _offer_choice(self, page: Page, box: Box) -> None:
+        y = page.paragraph(self._reason(page), Box(box.x, box.y, box.width, 54), 16.0)
+        page.button("cancel", Box(box.x, box.bottom - 48, 250, 48), "Back to the menu")
+        if "alone" not in self._status.offers:
+            return
         advice = f"{WHY_WAIT} Keep this window open to wait, or continue from this computer's copy of the game."
         page.paragraph(advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
-        page.button("cancel", Box(box.x, box.bottom - 48, 250, 48), "Back to the menu")
         page.button("alone", Box(box.right - 250, box.bottom - 48, 250, 48), "Continue alone (C)")
 
     def act(self, name: str) -> None:
         if name == "cancel":
             self._context.leave_table(for_good=False)
-        elif name == "alone" and self._lost:
+        elif name == "alone" and "alone" in self._status.offers:
             self._context.open_overlay(ContinueAloneCard(self._context))
 
     def key(self, key: str) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
-from demo_game.play.host_change_text import NOT_SPLIT, OTHER_IS_PAUSED
+from demo_game.play.host_change_text import NOT_SPLIT, OTHER_IS_PAUSED, list_names
 from demo_game.rules.palette import AMBER, QUIET
 from demo_game.table.commands import Surrender
 from demo_game.table.table import Phase, playing
@@ -229,7 +229,10 @@ class ContinueAloneCard(Card):
         """
         if self._loss is None or not self._loss.done() or self._loss.exception() is not None:
             return None
-        return self._loss.result().entries
+        entries = self._loss.result().entries
+        if (client := self.context.client) is not None:  # the loss can grow while the card is open
+            entries = max(entries, client.host_changes.interruption.outage.lost_entries)
+        return entries
 
     def act(self, name: str) -> None:
         client = self.context.client
@@ -253,17 +256,19 @@ class SplitCard(Card):
 
     def fill(self, page: Page, box: Box) -> None:
         client = self.context.client
-        is_split = client is not None and client.host_changes.split.generation is not None
-        can_rejoin = client is not None and client.host_changes.split.can_rejoin
+        is_split = client is not None and bool(client.host_changes.interruption.split)
+        can_rejoin = client is not None and "rejoin" in client.host_changes.interruption.offers
         if client is not None and is_split:
-            names = page.truncated(client.host_changes.split.names, 16.0, 330)
+            names = page.truncated(list_names(client.host_changes.interruption.others), 16.0, 330)
             text = f"{names} continued separately. To play together again, one side must give up its game."
             y = page.paragraph(text, Box(box.x, box.y, box.width, 72))
             text = (
                 "If you join them, the moves made here since the split are discarded and saved in a file. "
                 "If you keep playing, you can still join them later."
             )
-            if not can_rejoin:
+            if client.host_changes.interruption.outage.is_disk_failing:
+                text = "You cannot join them while this computer's disk is full or failing."
+            elif not can_rejoin:
                 text = OTHER_IS_PAUSED
             page.paragraph(text, Box(box.x, y + 12, box.width, 72), 16.0, AMBER)
         else:

@@ -110,7 +110,7 @@ class SidePanel:
         if client.status is None or client.config.solo:
             return row.y
         problem, names = texts.network_problem(client.status)
-        if client.host_changes.quorum is not None:
+        if client.host_changes.interruption.is_paused:
             problem, names = "game paused", ()
         elif client.crash_warning and not problem:
             problem = "one weak link"

@@ -33,7 +33,7 @@ def clock_bar(page: Page, bar: Box, client: Client) -> None:
         page.draw(shapes.rounded(bar.x, bar.y, bar.width, bar.height, 4, ink((38, 45, 62))), 1)
         wide, colour = max(8.0, round(bar.width * left_ms / limit_ms)), AMBER if urgent else SEATS[seat.colour]
         page.draw(shapes.rounded(bar.x, bar.y, wide, bar.height, 4, ink(colour)), 2)
-    if client.host_changes.quorum is None:
+    if not client.host_changes.interruption.is_paused:
         time_left = f" · {texts.format_clock(left_ms + 999)}" if limit_ms else ""
         whose = "Your turn" if mine else page.truncated(seat.name, 19.0, 170, bold=True)
         colour = AMBER if urgent else TEXT

@@ -196,3 +196,23 @@ async def test_a_public_address_needs_no_common_wifi(wifi):
     tv = await open_tv(wifi, guest_url="https://party.example.org")
     await tv.shows("https://party.example.org/")
     assert "Wi-Fi" not in tv.text()
+
+
+async def test_the_keys_answer_a_pause_and_a_split(wifi, tv):
+    other = await open_tv(wifi, "Other", tv.room.code)
+    await trio.sleep(3)
+    other.laptop.turn_wifi_off()
+    await tv.shows("Play continues within 3 s")
+    tv.press("W")
+    await tv.shows("chose to wait")
+    for each in (tv, other):
+        each.press("C")
+        await each.shows("Add a bot")
+        each.press("B")
+        await each.shows("Beep")
+    other.laptop.turn_wifi_on()
+    await tv.shows("J: You give up all moves")
+    tv.press("K")
+    await tv.shows("Add a bot")
+    tv.press("J")
+    await until(lambda: "Join the other game" not in tv.text() + other.text(), 30)

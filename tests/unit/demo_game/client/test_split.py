@@ -10,7 +10,7 @@ import pytest
 
 import failover
 from demo_game.client.host_changes import HostChanges
-from demo_game.client.split import JOINING
+from demo_game.client.split import JOINING, split_notice
 from demo_game.play.host_change_text import NOT_SPLIT
 from demo_game.table import commands
 from demo_game.table.commands import Order, encode_order
@@ -64,8 +64,8 @@ def test_a_command_of_the_host_is_play_if_it_ends_the_match(monkeypatch) -> None
 
 def test_a_paused_side_of_a_split_is_offered_both_choices() -> None:
     changes = HostChanges()
-    changes.quorum = failover.QuorumLost(1, 3, ("Cyn",))
-    changes.split.on_event(met(1, "Ben"))
+    changes.on_event(failover.QuorumLost(1, 3, ("Cyn",)), Table(), 0.0)
+    changes.on_event(met(1, "Ben"), Table(), 0.0)
     assert [name for name, _ in choose_banner(changes, 0.0, Table()).actions] == ["split", "alone"]
 
 
@@ -73,7 +73,8 @@ def test_a_split_is_reported_until_it_ends() -> None:
     changes, notices = HostChanges(), []
 
     def banner_after(event: failover.Event) -> str:
-        notices.append(changes.split.on_event(event))
+        notices.append(split_notice(changes.interruption, event))
+        changes.on_event(event, Table(), 0.0)
         banner = choose_banner(changes, 0.0, Table())
         return banner.text if banner else ""
 
@@ -81,7 +82,7 @@ def test_a_split_is_reported_until_it_ends() -> None:
     assert banner_after(met(1, "Ben")) == "The game has split from Ben" and notices[-1] == SPLIT
     assert banner_after(met(2, "Cyn")) == "The game has split from Ben and Cyn"
     assert banner_after(met(1, "Ben", is_split=False)) == "The game has split from Cyn"
-    assert changes.split.generation == OTHER
+    assert changes.interruption.other_generation == OTHER
     assert banner_after(met(2, "Cyn", is_split=False)) == "" and notices[-1] == NOT_SPLIT
     banner_after(met(1, "Ben"))
     assert banner_after(SUPERSEDED) == "" and notices[-1] == JOINING
@@ -93,7 +94,7 @@ def test_the_player_can_keep_playing_and_join_the_other_game_later(screen: Any, 
     desk = Desk(tmp_path)
     client: Any = played(table_of(2, 20))
     client.rejoin = lambda: setattr(client, "is_rejoining", True)
-    client.host_changes.split.on_event(met(1, "Ben"))
+    client.host_changes.on_event(met(1, "Ben"), Table(), 0.0)
     desk.game.client = client
     desk.game.show(screen(desk.game))
     desk.press("split")

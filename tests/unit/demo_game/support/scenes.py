@@ -20,7 +20,7 @@ import failover
 from demo_game.client.attack_queue import AttackQueue, NewDice
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import opening_error
-from demo_game.client.host_changes import HostChange, HostChanges, Outage
+from demo_game.client.host_changes import HostChange, HostChanges
 from demo_game.play.home_folder import STORAGE
 from demo_game.play.network_text import ONLY_LINK, TWO_COMPUTERS, TWO_UNPROTECTED
 from demo_game.play.recorder import GameRecorder
@@ -46,6 +46,9 @@ from demo_game.window.screens.rules_card import Rules
 from demo_game.window.screens.running_games import RunningGames
 from demo_game.window.screens.screen import Screen
 from demo_game.window.screens.statistics import StatisticsCard
+from failover import Outage
+from failover.node.recovery.countdown import Wait
+from failover.node.recovery.interruption import describe_disks
 
 TICKET = "failover1-" + "K7QF3MDA22XYQZ5A" * 16
 RELAY = failover.RelayStatus("relay.example.org:7790", True, "", "203.0.113.9:50123", 23.4)
@@ -308,7 +311,7 @@ def shots() -> Iterator[Shot]:
     yield "opening", at(OpeningScreen, played(table_of(4, 0)))
     for name, missing in (("opening-waiting", ("Chloé",)), ("opening-waiting-many", NAMES[3:7])):
         waiting = Played(Table(), is_known=False)
-        waiting.host_changes.quorum = failover.QuorumLost(1, 1 + len(missing), missing)
+        waiting.host_changes.on_event(failover.QuorumLost(1, 1 + len(missing), missing), Table(), 0.0)
         yield name, at(OpeningScreen, waiting)
     few = replace(
         lobby_table,
@@ -354,27 +357,35 @@ def shots() -> Iterator[Shot]:
         _then(at(Board, played(mine)), lambda g: setattr(g.client.host_changes, "no_host_since", g.now() - 1.3)),
     )  # type: ignore[union-attr]
     two = played(table_of(2, 20))
-    two.host_changes.quorum = failover.QuorumLost(1, 2, ("Björn",))
+    two.host_changes.on_event(failover.QuorumLost(1, 2, ("Björn",)), Table(), 0.0)
     yield "banner-alone", at(Board, two)
     yield "continue-alone", at(Board, two, ContinueAloneCard)
-    for name, outage in {"countdown": Outage(continues_in_s=4), "offline": Outage(is_offline=True)}.items():
+    outages = {
+        "countdown": Outage(continues_in_s=4, can_continue=True),
+        "offline": Outage(is_offline=True, can_continue=True),
+        "no-countdown": Outage(why_no_countdown=Wait.NO_RELAY.value, can_continue=True),
+        "disk": Outage(problem=describe_disks(["Björn"])),
+    }
+    for name, outage in outages.items():
         pair = played(table_of(2, 20))
-        pair.host_changes.quorum = two.host_changes.quorum
+        pair.host_changes.on_event(two.host_changes.quorum, Table(), 0.0)
         pair.host_changes.on_outage(outage)
         yield f"banner-outage-{name}", at(Board, pair)
     eight = played(full)
-    eight.host_changes.quorum = failover.QuorumLost(2, 5, ("Wilhelmina Fotheringham", "Dora", "Emil"))
+    eight.host_changes.on_event(
+        failover.QuorumLost(2, 5, ("Wilhelmina Fotheringham", "Dora", "Emil")), Table(), 0.0
+    )
     yield "banner-alone-eight", at(Board, eight)
     split = played(mine)
-    split.host_changes.split.on_event(met(1, "Björn"))
+    split.host_changes.on_event(met(1, "Björn"), Table(), 0.0)
     yield "banner-split", at(Board, split)
     yield "join-after-split", at(Board, split, SplitCard)
     paused = played(mine)
-    paused.host_changes.quorum = failover.QuorumLost(1, 3, ("Dora",))
-    paused.host_changes.split.on_event(met(1, "Björn"))
+    paused.host_changes.on_event(failover.QuorumLost(1, 3, ("Dora",)), Table(), 0.0)
+    paused.host_changes.on_event(met(1, "Björn"), Table(), 0.0)
     yield "banner-split-paused", at(Board, paused)
     running = played(mine)
-    running.host_changes.split.on_event(replace(met(1, "Björn"), has_host=False))
+    running.host_changes.on_event(replace(met(1, "Björn"), has_host=False), Table(), 0.0)
     yield "join-paused-game", at(Board, running, SplitCard)
     pending = played(mine)
     attack = next(rules.attacks(mine.position))  # type: ignore[arg-type]

@@ -12,7 +12,7 @@ import pytest
 
 import failover
 from demo_game.client.error_text import sentence
-from demo_game.client.host_changes import HostChanges, Outage
+from demo_game.client.host_changes import HostChanges
 from demo_game.play.host_change_text import awaited_players
 from demo_game.rules import balance, rules
 from demo_game.rules.bots import Skill, decide
@@ -30,6 +30,7 @@ from demo_game.window.drawing.text_order import displayed
 from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import QUEUED_MAX, AttackAnimation
 from demo_game.window.screens.host_banner import BANNER_S, choose_banner
+from failover import Outage
 from tests.unit.demo_game.support.scenes import member_id, status_of, table_of, with_turn_of
 
 
@@ -393,6 +394,16 @@ def test_unresponsive_host_banner_is_delayed_and_quorum_loss_banner_is_red() -> 
     story.on_event(failover.QuorumRegained(), table, 11.0)
     story.on_status(status_of(table), 11.0, 11.0)
     assert choose_banner(story, 11.1, table) is None
+
+
+def test_the_pause_banner_explains_a_full_disk_and_a_missing_countdown() -> None:
+    changes, table = HostChanges(), table_of(2, 3)
+    changes.on_outage(Outage(problem="the disk is full"))
+    banner = choose_banner(changes, 0.0, table)
+    assert (banner.detail, banner.actions) == ("The disk is full.", ())
+    changes.on_event(failover.QuorumLost(1, 2, ("Ada",)), table, 0.0)
+    changes.on_outage(Outage(why_no_countdown="this computer was asleep"))
+    assert choose_banner(changes, 0.0, table).detail == "No countdown: this computer was asleep"
 
 
 def test_the_pause_banner_follows_the_reason_and_the_missing_players() -> None:
