@@ -18,7 +18,7 @@ RESPONDING_S = 2.0
 class Wait(Enum):
     """Why there is no countdown. Each value completes "Play does not continue by itself, because ..."."""
 
-    STARTED = "this computer has only just opened or rejoined the game"
+    STARTED = "the game has not run here since it was opened or rejoined"
     FROZEN = "this computer was asleep or frozen"
     NETWORK_LOST = "this computer lost a network connection"
     NETWORK_UNKNOWN = "this computer could not check its own network"
