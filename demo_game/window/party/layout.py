@@ -41,7 +41,7 @@ def draw(page: Page, controls: Controls, age_s: float) -> Box | None:
     else:
         _seat_request(page, controls.seat_request, Box(40, 6, width - 80, REQUEST_HEIGHT))
     _key_bar(page, controls.keys(), height - 50)
-    page.write(controls.notice, width / 2, height - 72, 20, YELLOW, room=width - 80, anchor="center")
+    centered(page, controls.notice, Box(40, height - 91, width - 80, 38), 20, YELLOW)
 
     body = Box(40, 88, width - 80, height - 180)
     if not controls.is_running:

@@ -21,6 +21,7 @@ LABELS: dict[ChoiceName, str] = {
 }
 REJOIN_LOSS = "You give up all moves made in this copy since the split."
 """It has no count, because the copy may keep running while the player decides."""
+UNVERIFIED_LOSS = "You give up this whole copy for a game that may be unrelated."
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +108,9 @@ class Interruption:
     def text(self) -> str:
         """The sentences about the split and the pause, or "" if there is neither."""
         sentences = []
-        if self.split:
+        if self.split and not self.split[0].is_verified:
+            sentences.append(describe_unverified(self.split[0].name))
+        elif self.split:
             sentences.append(f"The game has split: {', '.join(self.others)} continued separately.")
         if self.split and not self.can_rejoin:
             sentences.append("That game cannot be joined while it is paused.")
@@ -126,7 +129,7 @@ class Interruption:
         if self.split and not self.is_paused and not self.is_kept:
             offers["keep"] = ""
         if self.can_rejoin and not self.outage.is_disk_failing:
-            offers["rejoin"] = REJOIN_LOSS
+            offers["rejoin"] = REJOIN_LOSS if self.split[0].is_verified else UNVERIFIED_LOSS
         return offers
 
     def prompt(self, on_choice: Callable[[Choice[Result]], Result]) -> Prompt[Result] | None:
