@@ -53,13 +53,17 @@ class Kick:
     target: Friend
     player_id: bytes
     reply: Reply
+    owner_id: bytes
+    """An owner who has since become a new player has left the copy in which the kick happened."""
     is_invited_again: bool = False
     is_given_up: bool = False
     """Whether the owner has since given up the copy in which the kick happened."""
 
     @property
     def is_binding(self):
-        return self.reply.done() and self.reply.exception() is None and not self.is_given_up
+        if self.is_given_up or self.owner.member != self.owner_id:
+            return False
+        return self.reply.done() and self.reply.exception() is None
 
 
 class Promises:
@@ -210,7 +214,8 @@ class Promises:
         if target.room is None or target.room.player.id != kick.player_id:
             return False
         knows_owner = owner.room.player.id in self.memories[target].met
-        return knows_owner and target.room.is_paused and not target.room.is_split
+        is_told = target.room.is_split or "you were removed" in str(target.room.pause).lower()
+        return knows_owner and target.room.is_paused and not is_told
 
 
 def gives_a_reason(pause):

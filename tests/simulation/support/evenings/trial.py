@@ -277,7 +277,9 @@ class EveningTrial:
         self.simulation.happened["kicked after a fork"] += bool(self.simulation.happened["GenerationBegan"])
         reply = owner.call(owner.room.kick, player)
         is_old_seat = player.id != target.member
-        self.promises.kicks.append(Kick(owner, target, player.id, reply, is_invited_again=is_old_seat))
+        self.promises.kicks.append(
+            Kick(owner, target, player.id, reply, owner.member, is_invited_again=is_old_seat)
+        )
 
     def lose_wifi(self, friend):
         self.evening.set_wifi(friend, is_on=False)
