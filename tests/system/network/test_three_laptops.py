@@ -19,23 +19,21 @@ from tests.system.network.support.laptops import Hexholders
 def test_hexhold_continues_down_to_one_laptop_and_reunites(lan, tmp_path, observer, order, returning, play):
     first, second, last = order
     with Hexholders(lan.namespaces, tmp_path, observer) as game:
-
-        def take_turn(*numbers):
-            if play == "moving":
-                game.take_turn(numbers)
-
         game.gather(3)
         observer.wait_for_host()
-        take_turn(first, second, last)
+        if play == "moving":
+            assert game.take_turn(order)
+            while game.take_turn((first, second)):  # an absent player's turn would last until a bot takes over
+                pass
         lan.cut(first)
         game.wait_for_pair((second, last))
-        take_turn(second, last)
         lan.cut(second)
         game.wait_until_alone(last)
-        take_turn(last)
+        if play == "moving":
+            assert game.take_turn([last])
         for number in (first, second) if returning == "same order" else (second, first):
             lan.mend(number)
             game.running[number].expect("No moves were lost")
-        game.take_turn(order)
+        assert game.take_turn(order)
         game.check_history()
         game.check_no_warnings()

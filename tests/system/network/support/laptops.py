@@ -159,8 +159,8 @@ class Hexholders(Laptops):
         self._send(number, "end")
 
     def take_turn(self, numbers):
-        """Wait until it is the turn of one of these players, and end it."""
-        wait_for(lambda: any(isinstance(self._send(each, "end"), Accepted) for each in numbers))
+        """End the turn if one of these players has it, and return whether one had."""
+        return any(isinstance(self._send(each, "end"), Accepted) for each in numbers)
 
     def wait_until_alone(self, number):
         program = self.running[number]
