@@ -113,7 +113,9 @@ class GameSearch:
         credentials = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
         contacts = [each for each in ticket.contacts if each.member != self._context.me]
         for contact in contacts:
-            route = Route(contact.addresses, credentials, is_typed)
+            earlier = self._contacts.get(contact.member)
+            was_typed = earlier is not None and earlier.route.is_typed
+            route = Route(contact.addresses, credentials, is_typed or was_typed)
             self._contacts[contact.member] = _Lead(route, self._clock() + LEAD_S)
             self._inquiries.restart(contact.member)
         self._advance()
@@ -135,7 +137,7 @@ class GameSearch:
             lookup_at = -math.inf
             while self._is_paused:
                 if self._clock() >= lookup_at and tickets < TICKETS_MAX and not self.answers.has_found_host:
-                    for code in filter(None, dict.fromkeys((typed, own_code()))):
+                    for code in _distinct_codes(typed, own_code()):
                         tickets += await self._look_up(code, via_relay, is_typed=code == typed)
                     lookup_at = self._clock() + interval_s
                     interval_s = min(2 * interval_s, BACKOFF_MAX_S)
@@ -225,6 +227,13 @@ class GameSearch:
         info = self._context.replica.cluster_info
         invites = list(info.invites.values()) if info is not None else []
         return [Credentials(each.invite, each.secret) for each in reversed(invites[-2:])]
+
+
+def _distinct_codes(typed: str, own: str) -> list[str]:
+    with suppress(FailoverError):
+        if short_code_text.split(typed) == short_code_text.split(own):
+            return [typed]
+    return [each for each in (typed, own) if each]
 
 
 def _addresses_of(member: MemberId, peers: Peers, now: float) -> tuple[Address, ...]:

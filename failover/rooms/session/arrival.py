@@ -11,6 +11,8 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import NamedTuple
 
+import trio
+
 import failover
 from failover import BadTicket, Member, NotAdmitted, StorageCopied, StorageCorrupt, StorageInUse
 from failover.node.recovery.game_search import code_of
@@ -25,6 +27,9 @@ from failover.rooms.session.members import open_room_member
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.save_slot import SaveSlot
 from failover.rooms.session.saved_check import check_saved
+
+SECOND_ATTEMPT_WITHIN_S = 20.0
+"""A join that takes longer to fail has reached the game, so other contacts would not help."""
 
 
 class Opened(NamedTuple):
@@ -116,10 +121,11 @@ class Arrival:
         return await self._join_as_newcomer(ticket)
 
     async def _join_as_newcomer(self, ticket: str) -> Opened:
+        deadline = trio.current_time() + SECOND_ATTEMPT_WITHIN_S
         try:
             return await self._open_new(ticket)
         except failover.Unreachable as error:
-            if ticket != self._options.code:
+            if ticket != self._options.code or trio.current_time() > deadline:
                 raise
             # The players that a shared ticket names may all have left, while the others still serve its code.
             try:
