@@ -370,6 +370,27 @@ def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals,
     assert find_secret(game, 4).endswith(": Ada, Ben, Ada, Ben, Cyn")
 
 
+@pytest.mark.parametrize("release", ["a41e69a5"])
+@pytest.mark.parametrize("is_host_released", [False, True])
+def test_a_player_returns_to_a_game_in_which_only_a_late_joiner_is_left(terminals, start_old, is_host_released):
+    game = terminals(TALLY)
+    ticket = game.gather("Ada")
+    game.type(0, "ready")
+    game.expect(0, "None")
+    for number, name in ((1, "Ben"), (2, "Cyn")):  # each takes over from the previous player
+        if is_host_released:
+            start_old(game, name, ticket)
+        else:
+            game.start(name, ticket)
+        ticket = game.expect(number, r"Room code: (\S+)")[1]
+        take_turns(game, (number,), "roll", 20 * number - 19, 20)
+        game.running[number - 1].stdin.close()
+        assert game.running[number - 1].wait(DEADLINE_S) == 0
+    game.start("Ada", ticket)
+    take_turns(game, (3, 2), "roll", 41, 2)
+    shared_state(game, (2, 3))
+
+
 CARDS = """
 import runpy, sys
 from failover.rooms import create_room, join_room
