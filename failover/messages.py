@@ -344,7 +344,7 @@ class InquiryAnswer:
     proofs: Annotated[tuple[Key, ...], MaxSize(SECRETS_MAX)]
     """A `membership_proof` for each version of the secrets that the sender has."""
     is_unverified: bool
-    """Whether the sender has joined a host that it could not verify, so that its key vouches for nothing."""
+    """Whether the sender has joined an unverified game since it was last connected to the recipient."""
     lineage: LineageWithLogEnds | None
     """None while the sender is catching up."""
 

@@ -35,6 +35,7 @@ from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.recovery.game_search import GameSearch
 from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.recovery.generations import Generations
+from failover.node.recovery.key_trust import KeyTrust
 from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.recovery.snapshots import Snapshots
 from failover.node.recovery.stall_watch import StallWatch
@@ -171,10 +172,9 @@ class Components:
             missing_voters=lambda: self.host_changes.missing_voters(self.links.reachable),
             name_of=lambda member: self.directory.info(member).sanitized().name,
         )
-        self.standings = Standings(context, self.directory, self.meetings, self.joiners)
-        self.search = GameSearch(
-            context, startup, self.directory, self.generations, self.meetings, lan_bind_address(real)
-        )
+        trust = KeyTrust(context)
+        self.standings = Standings(context, self.directory, self.meetings, self.joiners, trust)
+        self.search = GameSearch(context, startup, self.directory, self.generations, self.meetings, trust, real)
 
         # Components for running the server function and handling host migration.
         self.host_changes = HostChanges(context, self.directory.info, lambda: self.directory.members)

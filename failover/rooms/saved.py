@@ -68,6 +68,8 @@ class Summary:
     code: str = ""
     keys: frozenset[str] = frozenset()
     """The `key_of` every code and ticket that is known to have led to the room."""
+    was_refused: bool = False
+    """Whether another copy of the game, which may have the same code, has had no seat for this player."""
 
     @property
     def identifies_room(self) -> bool:
@@ -158,7 +160,8 @@ def read_summary(path: Path) -> Summary | None:
         values = json.loads(path.with_suffix(".json").read_bytes())
         code = str(values["code"])
         keys = frozenset(map(str, (key_of(code), *values.get("keys", ())))) - {""}  # older summaries have none
-        return Summary(int(values["version"]), values["name"], tuple(values["players"]), code, keys)
+        was_refused = bool(values.get("was_refused"))
+        return Summary(int(values["version"]), values["name"], tuple(values["players"]), code, keys, was_refused)
     return None
 
 

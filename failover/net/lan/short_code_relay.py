@@ -27,12 +27,18 @@ class CodeLookup:
     """Asks the members that serve a slot for a ticket. Call `tick` after every step of the client."""
 
     def __init__(
-        self, client: RelayClient, slot: bytes, secret: str, entropy: Callable[[int], bytes], now: float
+        self,
+        client: RelayClient,
+        slot: bytes,
+        secret: str,
+        entropy: Callable[[int], bytes],
+        now: float,
+        nonce: bytes | None = None,
     ) -> None:
         self.client = client
         self._slot, self._now, self._began = slot, now, now
         self._seeker = CodeClient(
-            code=secret, entropy=entropy, transmit=self._send, call=self._keep_query, now=now
+            code=secret, entropy=entropy, transmit=self._send, call=self._keep_query, now=now, nonce=nonce
         )
         self._query = b""
         self._attempts = self._misses = 0

@@ -67,12 +67,8 @@ NOTE_DISCARDED = "discarded"
 """The key of the metadata record that keeps a report of discarded moves until the application has received it."""
 NOTE_ONLY_COPY = "only copy"
 """The key of the metadata record that names this member's latest archive, until it has the new game."""
-NOTE_UNVERIFIED = "unverified"
-"""The key of the metadata record that marks a history which came from a host that this member could not verify.
-
-That history may be forged, and may list the real members. So neither their keys nor this member's verify an answer
-to an `Inquiry` between them, which could otherwise let the forger into the real game.
-"""
+NOTE_TRUSTED_KEYS = "trusted keys"
+"""The key of the metadata record that exists once this member has joined an unverified game; see `key_trust`."""
 NONCE_SIZE = 16
 PAST_GENERATIONS_MAX = 64
 REJOIN_CONTACTS_MAX = 16
@@ -259,7 +255,7 @@ async def rejoin(
         NOTE_ONLY_COPY: os.fsencode(Path(report.archive).name),
     }
     if not is_verified:
-        notes[NOTE_UNVERIFIED] = b"1"
+        notes[NOTE_TRUSTED_KEYS] = join_client.peers.member
     # A partial download must not replace the fallback, and a custom storage may hold only small records.
     if report.archive and not is_group and not _is_downloading(storage):
         notes[NOTE_FALLBACK] = encode_history(storage)

@@ -25,6 +25,7 @@ from failover.net.relay.names import RelayName, ranked
 from failover.net.relay.protocol import SLOT_SIZE, Operation
 from failover.net.relay.slots import CLAIMS_PER_CLIENT_MAX
 from failover.net.tickets import INVITE_SECRET_SIZE, Ticket
+from failover.node.discovery.code_queries import QueryFilter
 from failover.node.discovery.short_codes import preload
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
@@ -74,6 +75,7 @@ class RelayCodes:
         """The relay's handle for each recent joiner, by the stand-in address that `CodeServer` sees."""
         self._inbox: deque[tuple[bytes, bytes]] = deque(maxlen=INBOX_MAX)
         self._arrived = trio.Event()
+        self._queries = QueryFilter(context)
         self._taken: set[bytes] = set()
         """The slots of open codes that another game holds."""
 
@@ -135,7 +137,8 @@ class RelayCodes:
             # Handle only one datagram per iteration. It may take milliseconds, and heartbeats must not wait.
             if self._inbox:
                 target, datagram = self._inbox.popleft()
-                if (invite := invites.get(target[:SLOT_SIZE])) is not None:
+                invite = invites.get(target[:SLOT_SIZE])
+                if invite is not None and self._queries.allows(datagram, self._clock()):
                     with suppress(Unreachable):  # no member has an address
                         self._on_request(invite, target[SLOT_SIZE:], datagram)
             for server in self._servers.values():

@@ -126,7 +126,12 @@ async def first_responding(
 
 @ki_protected
 async def look_up_code(
-    slot: bytes, secret: str, relays: Sequence[RelayName], transport: Transport, surroundings: Surroundings
+    slot: bytes,
+    secret: str,
+    relays: Sequence[RelayName],
+    transport: Transport,
+    surroundings: Surroundings,
+    nonce: bytes | None = None,
 ) -> CodeLookup:
     """Try to exchange an internet code for a ticket, and return the finished lookup that got furthest.
 
@@ -149,7 +154,7 @@ async def look_up_code(
                 are_over = all(each.is_over(clock()) for each in lookups)
                 if waiting and (are_over or clock() >= next_at):
                     client = _temporary_client(waiting.pop(0), transport, surroundings)
-                    lookups.append(CodeLookup(client, slot, secret, surroundings.entropy, clock()))
+                    lookups.append(CodeLookup(client, slot, secret, surroundings.entropy, clock(), nonce))
                     nursery.start_soon(resolve_for, lookups[-1])
                     next_at = clock() + NEXT_RELAY_S
                 elif are_over:

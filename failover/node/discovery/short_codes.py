@@ -133,25 +133,38 @@ async def ticket_by_code(
     """
     world = surroundings or Surroundings()
     relays = names.parse_list(relay) if relay is not None else names.from_environment(world.environ)
+    return await find_ticket(code, bind, relays, world)
+
+
+@ki_protected
+async def find_ticket(
+    code: str, bind: str, relays: Sequence[RelayName], world: Surroundings, nonce: bytes | None = None
+) -> str:
+    """Like `redeem_code`, with a socket of its own for the relays. `nonce` is from `code_queries.query_nonce`."""
     if short_code_text.split(code)[0] is None or not relays:
-        return await redeem_code(code, bind, (), None, world)
+        return await redeem_code(code, bind, (), None, world, nonce)
     with closing(UdpTransport(ALL if bind == "0.0.0.0" else bind)) as transport:  # noqa: S104  # all interfaces
-        return await redeem_code(code, bind, relays, transport, world)
+        return await redeem_code(code, bind, relays, transport, world, nonce)
 
 
 @ki_protected
 async def redeem_code(
-    code: str, bind: str, relays: Sequence[RelayName], transport: Transport | None, world: Surroundings
+    code: str,
+    bind: str,
+    relays: Sequence[RelayName],
+    transport: Transport | None,
+    world: Surroundings,
+    nonce: bytes | None = None,
 ) -> str:
     """Exchange a code for a ticket. An internet code is looked up through `transport`, and also on the LAN."""
     slot, letters = short_code_text.split(code)
     await preload(world)
     if slot is None:
-        return await ticket_from_lan(letters, bind, world)
+        return await _ticket_from_lan(letters, bind, world, nonce=nonce)
     if relays and transport is not None:
-        return await _ticket_from_anywhere(slot, letters, bind, relays, transport, world)
+        return await _ticket_from_anywhere(slot, letters, bind, relays, transport, world, nonce)
     try:
-        return await ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
+        return await _ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S, nonce=nonce)
     except Unreachable as error:
         if str(error) == LAN_DENIED:
             raise
@@ -163,7 +176,13 @@ async def redeem_code(
 
 
 async def _ticket_from_anywhere(
-    slot: bytes, letters: str, bind: str, relays: Sequence[RelayName], transport: Transport, world: Surroundings
+    slot: bytes,
+    letters: str,
+    bind: str,
+    relays: Sequence[RelayName],
+    transport: Transport,
+    world: Surroundings,
+    nonce: bytes | None,
 ) -> str:
     """Look up an internet code on the relays and, unless they succeed quickly, on the LAN."""
     ticket: str | None = None
@@ -171,7 +190,7 @@ async def _ticket_from_anywhere(
 
     async def from_relay() -> None:
         nonlocal ticket, problem
-        lookup = await look_up_code(slot, letters, relays, transport, world)
+        lookup = await look_up_code(slot, letters, relays, transport, world, nonce)
         problem = lookup.problem
         if lookup.ticket is not None:
             # The game may know the relay by a name that works only in the game's own network.
@@ -184,7 +203,7 @@ async def _ticket_from_anywhere(
         # The relay goes first, because a search on the LAN is a wrong guess for every other game there.
         await trio.sleep(LAN_DELAY_S)
         with suppress(Unreachable, PortInUse):
-            ticket = await ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S)
+            ticket = await _ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S, nonce=nonce)
             nursery.cancel_scope.cancel()
 
     async with open_unwrapping_nursery() as nursery:
@@ -195,7 +214,7 @@ async def _ticket_from_anywhere(
     return ticket
 
 
-async def ticket_from_lan(
+async def _ticket_from_lan(
     letters: str, bind: str, world: Surroundings, search_s: float | None = None, nonce: bytes | None = None
 ) -> str:
     """Look up a code on the LAN. `search_s` replaces the usual time after which the search gives up."""

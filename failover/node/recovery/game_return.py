@@ -13,7 +13,7 @@ from failover.ids import Generation, MemberId, mutable
 from failover.messages import InquiryAnswer, JoinAccepted, LineageWithLogEnds, Standing
 from failover.net.secrets import Secrets
 from failover.node.bootstrap.join_client import store_secrets
-from failover.node.bootstrap.rejoin import NOTE_UNVERIFIED, RejoinAsJoiner
+from failover.node.bootstrap.rejoin import RejoinAsJoiner
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery import fork_rules, leaving
 from failover.node.recovery.fork_rules import Comparison, MeetingTimers
@@ -21,6 +21,7 @@ from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.histories import Histories
 from failover.node.recovery.inquiries import Inquiries, Route
+from failover.node.recovery.key_trust import KeyTrust
 from failover.node.recovery.return_rules import AnswerFacts, Step, next_step
 from failover.node.recovery.standings import membership_proof
 from failover.node.runtime.context import NodeContext
@@ -60,6 +61,7 @@ class GameReturn:
         generations: Generations,
         meetings: GenerationMeetings,
         inquiries: Inquiries,
+        trust: KeyTrust,
     ) -> None:
         self._context = context
         self._engine = context.loop.engine
@@ -68,13 +70,15 @@ class GameReturn:
         self._meetings = meetings
         self._inquiries = inquiries
         self._histories = Histories(context, generations)
-        self._is_unverified = bool(context.storage.get_note(NOTE_UNVERIFIED))
+        self._trust = trust
         self._answered: dict[MemberId, _Answered] = {}
         self._answered_by_older: set[MemberId] = set()
         self._obstacle = ""
         self._obstacle_until = -math.inf
         self.is_turned_away = False
         """Whether the game that the player has asked for would admit them only with a new key."""
+        self.is_refused_by_older = False
+        """Whether a game with an older library has no seat for this member, which it may never have known."""
 
     @property
     def obstacle(self) -> str:
@@ -91,9 +95,9 @@ class GameReturn:
         """Return whether a peer has reported this member's standing."""
         return member in self._answered or member in self._answered_by_older
 
-    def is_asking(self, member: MemberId) -> bool:
-        """Return whether the player is being asked about joining a peer."""
-        return member in self._answered and self._answered[member].step is Step.ASK
+    def is_awaited(self, member: MemberId) -> bool:
+        """Return whether the player is being asked about joining a peer, or is waiting for its game."""
+        return member in self._answered and self._answered[member].step in (Step.ASK, Step.REPORT_PAUSE)
 
     def forget_unresponsive(self) -> None:
         """Drop the answers of the peers that are no longer being asked, and end their splits."""
@@ -132,7 +136,7 @@ class GameReturn:
         return any(hmac.compare_digest(each, expected) for each in answer.proofs)
 
     def _is_known(self, sender: MemberId) -> bool:
-        return self._meetings.is_relative(sender) and not self._is_unverified
+        return self._meetings.is_relative(sender) and self._trust.includes(sender)
 
     def _newest_secrets(self) -> Secrets:
         return self._engine.with_peers(lambda peers, _: peers.secrets[0])
@@ -149,6 +153,15 @@ class GameReturn:
             self._context.stop_as_removed()
         elif peer.step is Step.REPORT_REMOVAL:
             self._report_exclusion(peer.route, f"you were removed from {peer.name}'s game")
+        elif peer.step is Step.REPORT_PAUSE:
+            self._set_obstacle(f"{peer.name}'s game, to which the code leads, is waiting for other players")
+        elif peer.step is Step.REPORT_UNVERIFIED:
+            self._set_obstacle(
+                f"this computer cannot verify {peer.name}'s game, which has this room's code. To join it anyway, "
+                "close the game and enter the code"
+            )
+        elif peer.step is not Step.WAIT:
+            self._set_obstacle("")
 
     def _compare(self, peer: _Answered) -> Comparison:
         return self._histories.compare(peer.lineage, peer.lineage.committed, peer.lineage.departures)
@@ -217,6 +230,7 @@ class GameReturn:
         route = self._inquiries.route_to(sender)
         if route is not None and self._inquiries.is_older(sender) and (route.is_typed or self._is_known(sender)):
             self._answered_by_older.add(sender)
+            self.is_refused_by_older = True
             self._report_exclusion(route, "the running game has no seat for you")
 
     def _connect(self, accepted: JoinAccepted) -> None:

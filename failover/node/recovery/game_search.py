@@ -8,7 +8,7 @@ member, so a saved game never waits for it to open.
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import NoReturn, Protocol
@@ -22,17 +22,21 @@ from failover.net.addresses import Address
 from failover.net.lan import short_code_text
 from failover.net.peers import Peers
 from failover.net.secrets import KNOWN_KEY, Credentials
+from failover.net.sockets import Transport, UdpTransport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap.startup import StartupState
 from failover.node.discovery import shared_codes
 from failover.node.discovery.code_queries import query_nonce
-from failover.node.discovery.short_codes import preload, ticket_from_lan
+from failover.node.discovery.lan_search import lan_bind_address
+from failover.node.discovery.short_codes import find_ticket
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery.game_return import GameReturn
 from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.inquiries import ROUTE_TIMEOUT_S, Inquiries, Route
+from failover.node.recovery.key_trust import KeyTrust
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.surroundings import Surroundings
 from failover.node.runtime.trio_tools import ki_protected
 
 POLL_S = 0.25
@@ -45,6 +49,8 @@ LEAD_S = 30.0
 CALLERS_MAX = 8
 LOOKUP_S = 2.0
 """The first interval between lookups. It grows, because each is a wrong guess for every other game on the LAN."""
+TYPED_S = 120.0
+"""How long a game that runs without its other players keeps looking up a typed code."""
 TICKETS_MAX = 4
 """How many tickets are fetched during one pause. Each takes one of the code's uses."""
 
@@ -62,6 +68,19 @@ def code_of(ticket: str) -> str:
     return shared_codes.code_of(Ticket.parse(ticket))
 
 
+async def renew_ticket(
+    text: str,
+    *,
+    surroundings: Surroundings,
+    relay: object,
+    bind: str = "0.0.0.0",  # noqa: S104  # all interfaces
+) -> str:
+    """Exchange a ticket's code for a ticket with the current contacts, on its own relay unless `relay` is ""."""
+    ticket = Ticket.parse(text)
+    relays = [ticket.relay] if ticket.relay is not None and relay != "" else []
+    return await find_ticket(shared_codes.code_of(ticket), bind, relays, surroundings)
+
+
 @ki_protected
 class GameSearch:
     """Does nothing unless the application calls `run`, and its state machine sets `searches_for_game`."""
@@ -73,7 +92,8 @@ class GameSearch:
         directory: PeerDirectory,
         generations: Generations,
         meetings: GenerationMeetings,
-        lan_bind: str,
+        trust: KeyTrust,
+        transport: Transport,
     ) -> None:
         self._context = context
         self._engine = context.loop.engine
@@ -81,10 +101,11 @@ class GameSearch:
         self._startup = startup
         self._directory = directory
         self._meetings = meetings
-        self._lan_bind = lan_bind
+        self._trust = trust
+        self._transport = transport
         own = startup.info
         self._inquiries = Inquiries(JoinRequest(b"", own.name, own.addresses, own.versions))
-        self.answers = GameReturn(context, directory, generations, meetings, self._inquiries)
+        self.answers = GameReturn(context, directory, generations, meetings, self._inquiries, trust)
         self.rejoin_failure = startup.rejoin_failure
         """See `StartupState.rejoin_failure`."""
         self._contacts: dict[MemberId, _Lead] = {}
@@ -117,47 +138,49 @@ class GameSearch:
             was_typed = earlier is not None and earlier.route.is_typed
             route = Route(contact.addresses, credentials, is_typed or was_typed)
             self._contacts[contact.member] = _Lead(route, self._clock() + LEAD_S)
-            self._inquiries.restart(contact.member)
+            if self._inquiries.route_to(contact.member) != route:
+                self._inquiries.restart(contact.member)
         self._advance()
         with trio.move_on_after(ROUTE_TIMEOUT_S):
             while not any(self._has_responded(each.member) for each in contacts):  # noqa: ASYNC110
                 await trio.sleep(POLL_S / 10)
 
-    async def keep_looking_up(
-        self, typed: str, own_code: Callable[[], str], via_relay: Callable[[str], Awaitable[str]]
-    ) -> NoReturn:
+    async def keep_looking_up(self, typed: str, own_code: Callable[[], str]) -> NoReturn:
         """Look up the code that the player has typed, if any, and the game's own code during every pause."""
+        typed_until = self._clock() + TYPED_S if typed else -math.inf
+
+        def is_lost() -> bool:
+            is_alone = bool(self._missing_since) and not self._has_company
+            return self._is_paused or (is_alone and self._clock() < typed_until)
+
         await trio.sleep(POLL_S)  # this member's own side does not answer once it is connected
         if typed and not any(map(self._has_responded, self._contacts)):
-            await self._look_up(typed, via_relay, is_typed=True)
+            await self._look_up(typed, is_typed=True)
         while True:
             await trio.sleep(LOOKUP_S)
             interval_s = LOOKUP_S
             tickets = 0
             lookup_at = -math.inf
-            while self._is_paused:
+            while is_lost():
                 if self._clock() >= lookup_at and tickets < TICKETS_MAX and not self.answers.has_found_host:
                     for code in _distinct_codes(typed, own_code()):
-                        tickets += await self._look_up(code, via_relay, is_typed=code == typed)
+                        tickets += await self._look_up(code, is_typed=code == typed)
                     lookup_at = self._clock() + interval_s
                     interval_s = min(2 * interval_s, BACKOFF_MAX_S)
                 await trio.sleep(POLL_S)
 
-    async def _look_up(self, code: str, via_relay: Callable[[str], Awaitable[str]], *, is_typed: bool) -> bool:
+    async def _look_up(self, code: str, *, is_typed: bool) -> bool:
         world = self._context.surroundings
-        await preload(world)
-        ticket = None
-        slot = None
-        with suppress(FailoverError):
-            slot, letters = short_code_text.split(code)
-            nonce = query_nonce(self._startup.identity.cluster, self._context.me, world.entropy)
-            ticket = await ticket_from_lan(letters, self._lan_bind, world, nonce=nonce)
-        if ticket is None and slot is not None:
-            with suppress(FailoverError):
-                ticket = await via_relay(code)
-        if ticket is not None:
+        relay = self._startup.peers.relay_server
+        # A lookup opens its own UDP socket for the relay, which would bypass a custom transport.
+        relays = [relay.name] if relay is not None and isinstance(self._transport, UdpTransport) else []
+        nonce = query_nonce(self._startup.identity.cluster, self._context.me, world.entropy)
+        try:
+            ticket = await find_ticket(code, lan_bind_address(self._transport), relays, world, nonce)
             await self.follow(ticket, is_typed=is_typed)
-        return ticket is not None
+        except FailoverError:
+            return False
+        return True
 
     def is_inquiring(self, member: MemberId) -> bool:
         """Return whether this member expects an answer from a peer."""
@@ -185,12 +208,17 @@ class GameSearch:
         view = self._engine.view
         return view.leader is None and view.quorum_loss is not None
 
+    @property
+    def _has_company(self) -> bool:
+        return not self._is_paused and any(map(self._meetings.is_in_contact, self._directory.active))
+
     def _has_responded(self, member: MemberId) -> bool:
         return self._meetings.is_in_contact(member) or self.answers.has_answered(member)
 
     def _advance(self) -> None:
         if self._engine.is_stopped:
             return
+        self._trust.record_connected(filter(self._meetings.is_in_contact, self._directory.members))
         self._callers = self._unexpired(self._callers)
         if not self._is_paused:
             self._contacts = self._unexpired(self._contacts)
@@ -200,7 +228,7 @@ class GameSearch:
 
     def _unexpired(self, leads: dict[MemberId, _Lead]) -> dict[MemberId, _Lead]:
         now = self._clock()
-        return {peer: lead for peer, lead in leads.items() if now < lead.until or self.answers.is_asking(peer)}
+        return {peer: lead for peer, lead in leads.items() if now < lead.until or self.answers.is_awaited(peer)}
 
     def _routes(self) -> dict[MemberId, list[Route]]:
         """Return whom to ask now, each with its routes in order of preference."""
@@ -215,9 +243,8 @@ class GameSearch:
 
     def _missing_members(self) -> list[MemberId]:
         now = self._clock()
-        active = self._directory.active
-        has_company = not self._is_paused and any(map(self._meetings.is_in_contact, active))
-        wanted = self._directory.former if has_company else [*active, *self._directory.former]
+        former = self._directory.former
+        wanted = former if self._has_company else [*self._directory.active, *former]
         missing = [each for each in wanted if not self._meetings.is_in_contact(each)]
         self._missing_since = {each: self._missing_since.get(each, now) for each in missing}
         return [each for each, since in self._missing_since.items() if now - since >= MISSING_S]

@@ -13,7 +13,7 @@ from dataclasses import KW_ONLY
 
 from failover.ids import immutable
 from failover.messages import Standing
-from failover.node.recovery.fork_rules import SPLIT_S, Decision, MeetingFacts, Report
+from failover.node.recovery.fork_rules import SPLIT_S, UNKNOWN_S, Decision, MeetingFacts, Report
 
 OTHER_ANSWERS_S = 0.75
 """How long a question waits for the answers of other peers, which may make it unnecessary."""
@@ -33,6 +33,10 @@ class Step(enum.Enum):
     """Stop as a member that has been removed."""
     REPORT_REMOVAL = enum.auto()
     """Report that the peer's game has removed this member, but keep this history."""
+    REPORT_PAUSE = enum.auto()
+    """Report that the game which the player has asked for cannot admit anyone now."""
+    REPORT_UNVERIFIED = enum.auto()
+    """Report to a waiting player that a game is running, which they could ask for."""
 
 
 @immutable
@@ -57,16 +61,22 @@ class AnswerFacts:
 
 def next_step(answer: AnswerFacts, meeting: MeetingFacts, decision: Decision) -> Step:
     """Return what to do about an answer. `decision` is that of `fork_rules`, as if the peer were trusted."""
-    if answer.standing is Standing.UNDECIDED or not (answer.is_verified or answer.is_typed):
+    if answer.standing is Standing.UNDECIDED:
         return Step.WAIT
+    is_worth_reporting = answer.answered_s >= UNKNOWN_S and not answer.has_better_contact
+    if not (answer.is_verified or answer.is_typed):
+        is_left_out = meeting.theirs.has_host and meeting.no_quorum_s is not None
+        return Step.REPORT_UNVERIFIED if is_left_out and is_worth_reporting else Step.WAIT
     if answer.standing is Standing.REMOVED:
         return _after_removal(answer, meeting)
     has_seat = answer.is_verified and answer.standing is not Standing.UNKNOWN
     if has_seat and answer.is_same_generation:
         return Step.CONNECT
     is_in_that_game = answer.is_same_generation and meeting.ours.has_host
-    if is_in_that_game or answer.has_better_contact or not meeting.theirs.has_host:
+    if is_in_that_game or answer.has_better_contact:
         return Step.WAIT
+    if not meeting.theirs.has_host:
+        return Step.REPORT_PAUSE if answer.is_typed and is_worth_reporting else Step.WAIT
     if has_seat and decision.joins:
         return Step.JOIN
     should_ask = decision.report is Report.SPLIT if has_seat else _has_waited(answer, meeting)

@@ -11,10 +11,10 @@ from failover.ids import MemberId
 from failover.messages import WIRE, Inquiry, InquiryAnswer, Standing
 from failover.net.frames import MESSAGE_SIZE_MAX
 from failover.net.secrets import Secrets
-from failover.node.bootstrap.rejoin import NOTE_UNVERIFIED
 from failover.node.membership.joiners import Joiners
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery.generation_meetings import GenerationMeetings
+from failover.node.recovery.key_trust import KeyTrust
 from failover.node.runtime.context import NodeContext
 from failover.state.cluster_info import ClusterInfo
 
@@ -31,13 +31,18 @@ class Standings:
     """The responding side of `game_search`."""
 
     def __init__(
-        self, context: NodeContext, directory: PeerDirectory, meetings: GenerationMeetings, joiners: Joiners
+        self,
+        context: NodeContext,
+        directory: PeerDirectory,
+        meetings: GenerationMeetings,
+        joiners: Joiners,
+        trust: KeyTrust,
     ) -> None:
         self._context = context
         self._directory = directory
         self._meetings = meetings
         self._joiners = joiners
-        self._is_unverified = bool(context.storage.get_note(NOTE_UNVERIFIED))
+        self._trust = trust
 
     def on_inquiry(self, sender: MemberId, inquiry: Inquiry) -> None:
         """Send the answer. A member also gets the current secrets and members, as it would for a `JoinRequest`."""
@@ -48,7 +53,7 @@ class Standings:
             standing=self._standing_of(sender, info),
             name=self._directory.info(me).name,
             proofs=tuple(membership_proof(each, me, sender) for each in secrets),
-            is_unverified=self._is_unverified,
+            is_unverified=not self._trust.includes(sender),
             lineage=self._meetings.own_lineage(sender, inquiry.generation) if info is not None else None,
         )
         while answer.lineage is not None and len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:

@@ -41,7 +41,7 @@ class Connectivity:
         self._has_chosen_rejoin = False
         """Whether the player has called `rejoin`, until the member has been reopened."""
         self._search: GameSearch
-        self._has_reported_obstacle = False
+        self._reported_obstacles: set[str] = set()
         self._is_out_of_sync = False
         """Whether `OutOfSync` has been emitted for the current member."""
 
@@ -137,9 +137,9 @@ class Connectivity:
     def _report_obstacle(self) -> None:
         """Emit an event too, because a copy that is running has no pause in which to show the obstacle."""
         obstacle = self._search.answers.obstacle
-        if obstacle and not self._has_reported_obstacle:
-            self._has_reported_obstacle = True
-            self._notifier.announce(MoveRejected("rejoin", f"You cannot return, because {obstacle}."))
+        if obstacle and obstacle not in self._reported_obstacles:
+            self._reported_obstacles.add(obstacle)
+            self._notifier.announce(MoveRejected("rejoin", f"You are not in the other game, because {obstacle}."))
 
     def _set_status(self, status: Interruption) -> None:
         split_before = self._split_event()

@@ -7,7 +7,7 @@ saved room opens without waiting for the network, and `way_back` then finds the 
 from __future__ import annotations
 
 from collections.abc import Collection
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,7 +15,7 @@ import trio
 
 import failover
 from failover import BadTicket, Member, NotAdmitted, StorageCopied, StorageCorrupt, StorageInUse
-from failover.node.recovery.game_search import code_of
+from failover.node.recovery.game_search import renew_ticket
 from failover.rooms import codes, saved
 from failover.rooms.legacy.joining import refused_game_version
 from failover.rooms.player.link import Link
@@ -86,6 +86,9 @@ class Arrival:
             return await self._join_with_ticket(code, own_rooms)
         for path, summary in own_rooms.items():  # a paused room does not answer to its code, so check these first
             if codes.key_of(code) in summary.keys:
+                if summary.was_refused:  # joining that game takes a new key, which only `open_session` can arrange
+                    with suppress(failover.Unreachable):
+                        return await self._join_with_ticket(await self._look_up(code, {}), own_rooms)
                 return await self._open_saved(path, summary, None)
         ticket = await self._look_up(code, own_rooms)
         return await self._join_with_ticket(ticket, own_rooms)
@@ -129,7 +132,7 @@ class Arrival:
                 raise
             # The players that a shared ticket names may all have left, while the others still serve its code.
             try:
-                ticket = await failover.ticket_by_code(code_of(ticket), **self._options.for_lookup())
+                ticket = await renew_ticket(ticket, **self._options.for_lookup())
             except failover.FailoverError:
                 raise error from None
         return await self._open_new(ticket)

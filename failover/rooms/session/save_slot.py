@@ -61,6 +61,12 @@ class SaveSlot:
                 self.update()
             await link.notifier.changed.wait()
 
+    def record_refusal(self) -> None:
+        """Set `Summary.was_refused`."""
+        if not self.summary.was_refused:
+            self.summary = replace(self.summary, was_refused=True)
+            saved.write_summary(self.path, self.summary)
+
     def hide(self) -> None:
         """Remove the room from `saved_rooms`, but keep it for the other players."""
         saved.set_hidden(self.path, True)

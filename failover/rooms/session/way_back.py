@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 import trio
 
-import failover
 from failover import Member
 from failover.node.recovery.game_search import GameSearch, code_of, search_of
 from failover.rooms import codes
@@ -20,7 +17,6 @@ class WayBack:
     """Outlives a member that is reopened, so that a failed rejoin leads to the same game again."""
 
     def __init__(self, options: RoomOptions, link: Link, opened: Opened) -> None:
-        self._options = options
         self._link = link
         self._slot = opened.slot
         self._search = search_of(opened.member)
@@ -28,13 +24,19 @@ class WayBack:
         self._code = (options.code or "") if opened.was_saved else ""
         if self._ticket is not None and codes.is_ticket(self._code):
             self._code = code_of(self._ticket)
-        self.is_undecided = self._ticket is not None and self._search.is_new(self._ticket)
-        """Whether the player may have been removed since the room was saved, and the ticket's game can tell."""
+        was_refused = opened.slot.summary.was_refused
+        self.is_undecided = self._ticket is not None and (was_refused or self._search.is_new(self._ticket))
+        """Whether the player may have no seat in the ticket's game, which has yet to answer."""
 
     @property
     def is_turned_away(self) -> bool:
         """Whether the game that the player has asked for has no seat for this saved room's key."""
         return self._search.answers.is_turned_away
+
+    def record_outcome(self) -> None:
+        """Save what the next opening needs to know."""
+        if self._search.answers.is_refused_by_older:
+            self._slot.record_refusal()
 
     async def run(self, member: Member[RoomView]) -> None:
         """Search until canceled."""
@@ -42,8 +44,7 @@ class WayBack:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(search.run)
             await self._follow_ticket(search)
-            via_relay = partial(failover.ticket_by_code, **self._options.for_lookup())
-            await search.keep_looking_up(self._code, lambda: self._slot.summary.code, via_relay)
+            await search.keep_looking_up(self._code, lambda: self._slot.summary.code)
 
     async def _follow_ticket(self, search: GameSearch) -> None:
         if self._ticket is not None:

@@ -15,6 +15,7 @@ from failover.node.bootstrap import archives, startup
 from failover.node.recovery.standings import Standings
 from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, RoomClosed, Split, saved_rooms
 from failover.state.log_records import RemoveMember
+from tests.support.memory_lan import MemoryLanSockets
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
 TWO = ("Ada", "Ben")
@@ -125,12 +126,50 @@ async def test_a_game_that_cannot_be_verified_is_joined_only_with_consent(party)
     await ada.close()
     await come_and_go(party, ben.room.ticket)
     cyn = await replace_with(party, ben, "Cyn")
+    ada = await party.open(Evening, "Ada", saved("Ada")[0])
+    await ada.until(lambda room: "enter the code" in str(room.pause))
+    await ada.close()
     ada = await party.open(Evening, "Ada", cyn.room.code)
     await ada.until(lambda room: room.is_split)
     assert "cannot verify" in str(ada.seen(Split)[-1])
     await ada.room.rejoin()
     await ada.until(lambda room: moves(ada) == ["Cyn"])
     assert (ada.room.seat, notices(ada)) == (0, "") and saved("Ada", given_up=True)
+
+    await trio.sleep(3)  # from now on, the two vouch for each other
+    await cyn.close()
+    await come_and_go(party, ada.room.ticket)
+    cyn = await party.open(Evening, "Cyn", saved("Cyn")[0])
+    await cyn.until(lambda room: moves(cyn) == ["Cyn"])
+
+
+async def test_a_player_learns_that_the_typed_game_is_paused_and_joins_it_afterward(party):
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ada, ben)
+    await ada.close()
+    cyn = await replace_with(party, ben, "Cyn")
+    dev = await party.open(Evening, "Dev", cyn.room.ticket)
+    await trio.sleep(3)
+    dev.turn_wifi_off()
+    await cyn.until(lambda room: room.prompt and room.prompt.find("wait"))
+    await cyn.room.prompt.find("wait").choose()
+    ada = await party.open(Evening, "Ada", cyn.room.ticket)
+    await ada.until(lambda room: "Cyn's game, to which the code leads, is waiting" in str(room.pause))
+    dev.turn_wifi_on()
+    await ada.until(lambda room: "Cyn" in moves(ada))
+
+
+async def test_a_copy_that_runs_alone_repeats_the_lookup_of_a_typed_code(party, monkeypatch):
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ada, ben)
+    await play_offline(ada)
+    await ada.close()
+    cyn = await replace_with(party, ben, "Cyn")
+    with monkeypatch.context() as patch:
+        patch.setattr(MemoryLanSockets, "call", lambda *_: None)
+        ada = await party.open(Evening, "Ada", cyn.room.code)
+        await trio.sleep(10)
+    await ada.until(lambda room: room.is_split)
 
 
 @pytest.mark.parametrize("missed", ["players", "departures"])
@@ -222,6 +261,22 @@ async def test_a_late_joiner_can_follow_her_partner_into_the_other_game(party, i
         assert "The room is full." in notices(dev) and moves(dev) == ["alone", "Dev"]
     else:
         assert dev.room.seat == 2 and saved("Dev", given_up=True)
+
+
+@pytest.mark.parametrize("way", ["code", "ticket"])
+async def test_a_late_joiner_can_enter_the_other_game_if_it_has_an_older_library(party, monkeypatch, way):
+    monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ada, ben)
+    await play_offline(ada)
+    await (await replace_with(party, ben, "Dev")).close()
+    ada.turn_wifi_on()
+    await trio.sleep(10)
+    dev = await party.open(Evening, "Dev", getattr(ada.room, way))
+    await dev.until(lambda room: "enter that game's current code" in notices(dev))
+    await dev.close()
+    dev = await party.open(Evening, "Dev", getattr(ada.room, way))
+    assert moves(dev) == ["offline"] and len(saved("Dev")) == 2
 
 
 # --- kicks ---
@@ -408,7 +463,7 @@ async def test_a_ticket_outlives_departures_and_a_restart_but_not_a_kick(party, 
     ada, ben = await party.match(Evening, TWO)
     ticket = ada.room.ticket
     first = secrets(ada)[0]
-    monkeypatch.setattr("failover.ticket_by_code", no_lookup)
+    monkeypatch.setattr("failover.rooms.session.arrival.renew_ticket", no_lookup)
     await ben.close()
     await come_and_go(party, ticket)
     assert first.psk not in [each.psk for each in secrets(ada)]

@@ -50,7 +50,9 @@ def step(standing, words, after_s=UNKNOWN_S):
         ("MEMBER", "typed", "WAIT ASK ASK"),
         ("MEMBER", "typed same", "WAIT ASK ASK"),
         ("MEMBER", "typed same running", "WAIT WAIT WAIT"),
-        ("MEMBER", "", "WAIT WAIT WAIT"),
+        ("MEMBER", "", "WAIT REPORT_UNVERIFIED REPORT_UNVERIFIED"),
+        ("MEMBER", "running", "WAIT WAIT WAIT"),
+        ("MEMBER", "verified typed theirs-paused", "WAIT REPORT_PAUSE REPORT_PAUSE"),
         ("UNKNOWN", "verified", "WAIT ASK ASK"),
         ("UNKNOWN", "verified running", "WAIT WAIT ASK"),
         ("UNKNOWN", "verified running asking", "ASK ASK ASK"),
@@ -60,7 +62,7 @@ def step(standing, words, after_s=UNKNOWN_S):
         ("REMOVED", "verified", "REPORT_REMOVAL " * 3),
         ("REMOVED", "verified all played", "REPORT_REMOVAL " * 3),
         ("REMOVED", "typed same all", "REPORT_REMOVAL " * 3),
-        ("REMOVED", "same all", "WAIT WAIT WAIT"),
+        ("REMOVED", "same all running", "WAIT WAIT WAIT"),
         ("UNDECIDED", "verified typed same", "WAIT WAIT WAIT"),
     ],
 )
@@ -74,6 +76,6 @@ def test_nothing_changes_without_consent_unless_the_peer_is_verified_and_no_play
         words = set(filter(None, chosen))
         taken = step(standing, words, SPLIT_S)
         if "verified" not in words or ("played" in words and "same" not in words):
-            assert taken in (Step.WAIT, Step.ASK, Step.REPORT_REMOVAL)
+            assert taken not in (Step.CONNECT, Step.JOIN, Step.STOP)
         if standing is Standing.REMOVED:
             assert taken not in (Step.CONNECT, Step.JOIN, Step.ASK)
