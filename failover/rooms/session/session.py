@@ -77,7 +77,7 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
             seatless: list[SaveSlot] = []
             while options.code is not None and session.has_no_seat:
                 # Only a code or ticket from after the removal can admit the player again, with another key.
-                await session.close()
+                await session.set_aside()
                 seatless.append(session.slot)
                 session = Session(options, nursery, seatless)
                 await session.connect()
@@ -119,6 +119,7 @@ class Session:
         self._seatless = tuple(seatless)
         self._way_back: WayBack
         self._was_saved = False
+        self._may_leave = True
         self._has_ended = trio.Event()
 
     @property
@@ -126,8 +127,9 @@ class Session:
         """Whether this session has opened a saved room, whose key the game has since removed."""
         return self._was_saved and (self.state is SessionState.REMOVED or self._way_back.is_turned_away)
 
-    async def close(self) -> None:
-        """Close the room, and wait until its files are settled."""
+    async def set_aside(self) -> None:
+        """Close a room that the player has not seen, and so never leave it. Wait until its files are settled."""
+        self._may_leave = False
         self.request_close(wants_to_leave=False)
         await self._has_ended.wait()
 
@@ -264,7 +266,7 @@ class Session:
         with trio.move_on_after(CLOSE_TIMEOUT_S):
             await link.notifier.wait_until(lambda: link.outbox.is_empty or link.connectivity.paused)
         should_leave = departure.should_leave(self._options.schema, link, wants_to_leave=self._wants_to_leave)
-        if should_leave and await departure.leave(member):
+        if should_leave and self._may_leave and await departure.leave(member):
             self.state = SessionState.LEFT
         else:  # even after an earlier departure, which a rejoin has undone
             self.state = SessionState.JOINED

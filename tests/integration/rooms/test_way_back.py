@@ -14,6 +14,7 @@ from failover.net.tickets import Ticket
 from failover.node.bootstrap import archives, startup
 from failover.node.recovery.standings import Standings
 from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, RoomClosed, Split, saved_rooms
+from failover.rooms.session import departure
 from failover.state.log_records import RemoveMember
 from tests.support.memory_lan import MemoryLanSockets
 from tests.unit.rooms.support.games import Diary, OpenDiary
@@ -320,6 +321,21 @@ async def test_a_kick_in_another_copy_ends_no_game_that_has_its_own_moves(party)
     again = await party.open(Evening, "Ben", ada.room.code)
     assert moves(again) == ["alone"] and "as a new player" in notices(again)
     assert again.room.player.id != ben.room.player.id and len(saved("Ben")) == 2
+
+
+async def test_a_copy_that_is_turned_away_is_kept_even_if_closing_would_delete_it(party, monkeypatch):
+    monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})  # the copy opens before the refusal
+    ada, ben = await party.match(Evening, TWO)
+    await go_offline(ben, ada)
+    await play_offline(ben)
+    await ada.room.kick("Ben")
+    await ben.until(lambda room: room.is_owner)
+    await ben.room.kick("Ada")
+    await ben.close()
+    [own] = saved("Ben")
+    monkeypatch.setattr(departure, "should_leave", lambda *_, **__: True)  # as after a finished match
+    assert moves(await party.open(Evening, "Ben", ada.room.code)) == ["alone"]
+    assert own.path.exists()
 
 
 async def test_a_kick_in_another_copy_does_not_cost_the_seat_in_the_original(party):
