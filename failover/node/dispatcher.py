@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import logging
+from functools import partial
 
 from failover.errors import MachineFailed
 from failover.events import MemberJoined, MemberLeft, VersionRaised
-from failover.ids import MemberId
+from failover.ids import MemberId, Term
 from failover.messages import (
     Answer,
     AnswerReadIndex,
@@ -89,7 +90,8 @@ class Dispatcher:
                 raise
             parts.loop.on_applied(effects.apply[-1].index, took_s)
         if effects.install_snapshot is not None:
-            parts.snapshots.install(effects.install_snapshot, received_snapshot, self._on_restored)
+            on_restored = partial(self._on_restored, effects.install_snapshot.last_term)
+            parts.snapshots.install(effects.install_snapshot, received_snapshot, on_restored)
         if effects.keep_snapshot is not None:
             parts.snapshots.keep(effects.keep_snapshot, received_snapshot)
         for member in effects.send_snapshot:
@@ -177,10 +179,14 @@ class Dispatcher:
         is_logged = not (is_other and (is_old or is_predecessor))
         self._emit(MemberLeft(action.member, name, action.is_removal), is_logged=is_logged)
 
-    def _on_restored(self) -> None:
-        self._components.directory.sync()
+    def _on_restored(self, term: Term) -> None:
+        parts = self._components
+        parts.directory.sync()
         self._report_version()
-        self._components.lifecycle.changed.unpark_all()
+        # In an idle game, no entry follows the snapshot that would report the host.
+        if term > parts.host_changes.term and parts.replica.cluster_info is not None:
+            parts.host_changes.on_new_term_applied(parts.replica.cluster_info, term)
+        parts.lifecycle.changed.unpark_all()
 
     def _report_version(self) -> None:
         cluster_info = self._components.replica.cluster_info

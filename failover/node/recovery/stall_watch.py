@@ -60,8 +60,8 @@ class StallWatch:
 
     @property
     def is_stalled(self) -> bool:
-        """Whether the cluster commits nothing, or this member's disk keeps it from following the cluster."""
-        if self.is_disk_failing and self._applied.stalled_s >= EXPLAINED_S:
+        """Whether the cluster commits nothing, or a disk keeps this member from following the cluster."""
+        if (self.is_disk_failing or self.failing_voters) and self._applied.stalled_s >= EXPLAINED_S:
             return True
         limit_s = EXPLAINED_S if self.failing_voters else STALLED_S
         return self._committed.stalled_s >= limit_s
