@@ -46,17 +46,13 @@ async def test_the_cluster_keeps_committing_while_all_but_one_member_leave(world
     await players[0].close()
 
 
-@pytest.mark.parametrize("leaving", [3, 4])
-async def test_a_ticket_survives_three_departures_and_the_error_explains_a_fourth(world, leaving):
+async def test_a_ticket_outlives_the_secrets_under_which_it_was_issued(world):
     players = await world.cluster(6)
     ticket = await players[-1].member.invite(uses=8)
-    for _ in range(leaving):
+    for _ in range(4):
         await goes(world, players.pop(0), players)
-    if leaving == 3:
-        players.append(await world.open(ticket=ticket))
-    else:
-        with pytest.raises(failover.Unreachable, match=r"no response from .*more than three have left"):
-            await world.open(ticket=ticket)
+    players.append(await world.open(ticket=ticket))
+    assert len(players[-1].member.members) == 3
     for player in players:
         await player.close()
 
