@@ -19,6 +19,7 @@ from failover.rooms.reply import Reply
 
 PAUSE_POLL_S = 0.25
 ENDING_S = 2.0
+REJOINING = "this computer is joining the other game. If that stalls, check the network on both sides"
 STALE_CHOICE = "The situation has changed, so that choice had no effect."
 
 
@@ -56,6 +57,8 @@ class Connectivity:
 
     def on_opened(self, member: Member[RoomView]) -> None:
         """Handle a newly opened member, before any of its events."""
+        if self.status.outage.problem == REJOINING:  # the new member's events end the pause or explain it
+            self.status = replace(self.status, outage=Outage(self._last_met))
         self._search = search_of(member)
         failure = self._search.rejoin_failure
         if failure is not None and (self._has_chosen_rejoin or failure.refusal):
@@ -87,8 +90,8 @@ class Connectivity:
 
     def on_slow_rejoin(self) -> None:
         """Report a pause while the member is waiting to be admitted to the other copy of the game."""
-        if not self.status.is_quorum_lost or not _is_plain_wait(self.status.outage):
-            self._set_status(replace(self.status, is_quorum_lost=True, outage=Outage(self._last_met)))
+        outage = Outage(self._last_met, problem=REJOINING)
+        self._set_status(replace(self.status, is_quorum_lost=True, outage=outage))
 
     async def rejoin(self, generation: Generation, member: Member[RoomView]) -> None:
         """Give up this copy of the game for that of `generation`. The member stops, and the session reopens it."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from failover.rooms import Paused, Reply, Resumed
+from failover.rooms.player.connectivity import REJOINING
 from failover.testing.checkers import Violation
 from tests.simulation.support.evenings.people import Friend
 
@@ -29,6 +30,8 @@ class Memory:
 
     notes: set[str] = field(default_factory=set)
     """The moves that the friend has seen, and has not given up."""
+    unsaved: set[str] = field(default_factory=set)
+    """Those of `notes` that the friend first saw while the disk was full."""
     given_up: object = None
     """The state machine of the copy that the friend has given up, which may be on the screen for a while."""
     file: Path | None = None
@@ -85,6 +88,11 @@ class Promises:
         """Record a friend's consent to lose the copy that is open."""
         self.memories[friend].given_up = friend.process.machine
         self._forget(friend)
+
+    def go_alone(self, friend):
+        """Record consent to lose what only the missing players have. Moves that are shown again count again."""
+        memory = self.memories[friend]
+        memory.notes -= memory.unsaved
 
     def _forget(self, friend):
         self.memories[friend].notes.clear()
@@ -144,6 +152,8 @@ class Promises:
                 shown.add(memory.note)
             memory.reply = None
         if not shown <= memory.notes:
+            if friend.disk.is_full:
+                memory.unsaved |= shown - memory.notes
             memory.notes |= shown
             memory.file = friend.file
             memory.archives = friend.archives()
@@ -190,7 +200,10 @@ class Promises:
             if memory.countdown_s is not None:
                 problem = f"a countdown ended in neither play nor a reason: {friend} has waited"
                 yield problem, memory.countdown_s + NOTICE_S
-            if pause.is_offline == friend.is_online and not friend.disk.is_full:
+            has_other_reason = friend.disk.is_full or (
+                pause.problem == REJOINING and friend.process.member is None
+            )
+            if pause.is_offline == friend.is_online and not has_other_reason:
                 yield f"a pause is wrong about the Wi-Fi: {friend} has seen it", NOTICE_S
             return
         if memory.is_waiting:

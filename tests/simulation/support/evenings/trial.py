@@ -298,6 +298,7 @@ class EveningTrial:
         friend.disk.is_full = False
 
     def continue_alone(self, friend):
+        self.promises.go_alone(friend)
         friend.call(friend.room.continue_alone)
 
     def choose_the_other_game(self, friend):

@@ -6,6 +6,7 @@ from failover import NotAdmitted
 from failover.rooms import RoomClosed, Split
 
 ENTER_S = 45.0
+QUESTION_S = 15.0
 CHOICES_MAX = 4
 
 
@@ -64,10 +65,12 @@ def _await_outcome(promises, friend, inviter):
 
     for _ in range(CHOICES_MAX):
         evening.wait(ENTER_S, lambda: partner() or friend.process is None or latest_split(friend))
+        if partner():  # this may be the friend's own side, and the question is then about to appear
+            evening.wait(QUESTION_S, lambda: friend.is_with(inviter) or latest_split(friend))
         split = latest_split(friend)
-        if partner() or split is None:
+        if friend.is_with(inviter) or split is None:
             break
         partners += [each for each in others if each.name in split.others]
         rejoin(promises, friend)
-        evening.wait(2, partner)
+        evening.wait(2, lambda: friend.is_with(inviter))
     return partner()
