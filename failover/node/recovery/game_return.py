@@ -157,8 +157,8 @@ class GameReturn:
             self._set_obstacle(f"{peer.name}'s game, to which the code leads, is waiting for other players")
         elif peer.step is Step.REPORT_UNVERIFIED:
             self._set_obstacle(
-                f"this computer cannot verify {peer.name}'s game, which has this room's code. To join it anyway, "
-                "close the game and enter the code"
+                f"this computer cannot verify that {peer.name}'s game continues yours. To join it anyway, close "
+                f"the game and enter the code that {peer.name} sees"
             )
         elif peer.step is not Step.WAIT:
             self._set_obstacle("")

@@ -65,8 +65,7 @@ def next_step(answer: AnswerFacts, meeting: MeetingFacts, decision: Decision) ->
         return Step.WAIT
     is_worth_reporting = answer.answered_s >= UNKNOWN_S and not answer.has_better_contact
     if not (answer.is_verified or answer.is_typed):
-        is_left_out = meeting.theirs.has_host and meeting.no_quorum_s is not None
-        return Step.REPORT_UNVERIFIED if is_left_out and is_worth_reporting else Step.WAIT
+        return _hint(answer, meeting) if is_worth_reporting else Step.WAIT
     if answer.standing is Standing.REMOVED:
         return _after_removal(answer, meeting)
     has_seat = answer.is_verified and answer.standing is not Standing.UNKNOWN
@@ -81,6 +80,13 @@ def next_step(answer: AnswerFacts, meeting: MeetingFacts, decision: Decision) ->
         return Step.JOIN
     should_ask = decision.report is Report.SPLIT if has_seat else _has_waited(answer, meeting)
     return Step.ASK if should_ask else Step.WAIT
+
+
+def _hint(answer: AnswerFacts, meeting: MeetingFacts) -> Step:
+    """An answer that is neither verified nor asked for is shown only to a player who is waiting anyway."""
+    if not meeting.theirs.has_host or meeting.no_quorum_s is None:
+        return Step.WAIT
+    return Step.REPORT_REMOVAL if answer.standing is Standing.REMOVED else Step.REPORT_UNVERIFIED
 
 
 def _after_removal(answer: AnswerFacts, meeting: MeetingFacts) -> Step:

@@ -63,6 +63,7 @@ def step(standing, words, after_s=UNKNOWN_S):
         ("REMOVED", "verified all played", "REPORT_REMOVAL " * 3),
         ("REMOVED", "typed same all", "REPORT_REMOVAL " * 3),
         ("REMOVED", "same all running", "WAIT WAIT WAIT"),
+        ("REMOVED", "same all", "WAIT REPORT_REMOVAL REPORT_REMOVAL"),
         ("UNDECIDED", "verified typed same", "WAIT WAIT WAIT"),
     ],
 )
