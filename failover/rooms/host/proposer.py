@@ -117,6 +117,8 @@ class Proposer:
             await self._catch_up()
             if isinstance(command, commands.Tick | commands.WatcherTick) and self._is_current:
                 entry = self._entry(request.sender, plays=isinstance(command, commands.Tick))
+                if self._room.find(request.sender) is None:
+                    self._people = None  # if the newcomer leaves at once, the list will look unchanged
                 await self._propose(entry, request)
             else:
                 await self._propose(command, request, request.sender)

@@ -492,6 +492,13 @@ async def test_a_ticket_outlives_departures_and_a_restart_but_not_a_kick(party, 
         await party.open(Evening, "Dev", ticket)
 
 
+async def test_a_visitor_who_leaves_at_once_keeps_no_seat(party, monkeypatch):
+    monkeypatch.setattr("failover.rooms.host.server.PRESENCE_POLL_S", 5.0)
+    ada = await party.open(Evening, "Ada")
+    await come_and_go(party, ada.room.ticket, 1)
+    await ada.until(lambda room: len(room.players) == 1)
+
+
 async def no_lookup(code, **options):
     raise Unreachable("the game is in another home")
 
