@@ -167,8 +167,8 @@ class Components:
             context,
             self.presence,
             self.generations,
-            self.stalls,
-            list_networks=self.own_address.list_networks,
+            self.own_address.list_networks,
+            stalls=self.stalls,
             missing_voters=lambda: self.host_changes.missing_voters(self.links.reachable),
             name_of=lambda member: self.directory.info(member).sanitized().name,
         )

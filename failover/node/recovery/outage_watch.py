@@ -19,7 +19,7 @@ from dataclasses import replace
 import trio
 
 from failover.errors import LossNotAccepted, Refused, UsageError
-from failover.ids import MemberId
+from failover.ids import MemberId, short
 from failover.net.addresses import Address, AnyAddress
 from failover.net.interfaces import Networks
 from failover.net.peers import Peers
@@ -72,11 +72,11 @@ class OutageWatch:
         context: NodeContext,
         presence: Presence,
         generations: Generations,
-        stalls: StallWatch,
-        *,
         list_networks: ListNetworks,
-        missing_voters: Callable[[], tuple[str, ...]],
-        name_of: Callable[[MemberId], str],
+        *,
+        stalls: StallWatch | None = None,
+        missing_voters: Callable[[], tuple[str, ...]] = tuple,
+        name_of: Callable[[MemberId], str] = short,
     ) -> None:
         self._context = context
         self._engine = context.loop.engine
@@ -84,7 +84,7 @@ class OutageWatch:
         self._presence = presence
         self._generations = generations
         self._list_networks = list_networks
-        self._stalls = stalls
+        self._stalls = stalls or StallWatch(context)
         self._missing_voters = missing_voters
         self._name_of = name_of
         self._is_started = False
