@@ -21,7 +21,7 @@ SEEDS = {
     "core": (*range(6), 8, 9, 10, 14, 15, 17, 21, 22, 23),
     "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32),
     "forks": tuple(range(12)),
-    "evenings": (0, 7, 18, 39, 5007, 5025, 6157),
+    "evenings": (0, 7, 18, 39, 5007, 5025, 6157, 7061),
     "survivor": (*range(12), 10250),  # in 10250, the leader compacts faster than a learner installs a snapshot
 }
 """The seeds that CI runs. No test depends on which events they contain."""

@@ -18,12 +18,12 @@ import trio
 from failover.errors import FailoverError
 from failover.ids import MemberId, immutable
 from failover.messages import JoinRequest
-from failover.net.addresses import Address
+from failover.net.addresses import Address, is_safe_target
 from failover.net.lan import short_code_text
 from failover.net.peers import Peers
 from failover.net.secrets import KNOWN_KEY, Credentials
 from failover.net.sockets import Transport, UdpTransport
-from failover.net.tickets import Ticket
+from failover.net.tickets import Contact, Ticket
 from failover.node.bootstrap.startup import StartupState
 from failover.node.discovery import shared_codes
 from failover.node.discovery.code_queries import query_nonce
@@ -136,7 +136,7 @@ class GameSearch:
         for contact in contacts:
             earlier = self._contacts.get(contact.member)
             was_typed = earlier is not None and earlier.route.is_typed
-            route = Route(contact.addresses, credentials, is_typed or was_typed)
+            route = Route(self._addresses_for(contact), credentials, is_typed or was_typed)
             self._contacts[contact.member] = _Lead(route, self._clock() + LEAD_S)
             if self._inquiries.route_to(contact.member) != route:
                 self._inquiries.restart(contact.member)
@@ -144,6 +144,12 @@ class GameSearch:
         with trio.move_on_after(ROUTE_TIMEOUT_S):
             while not any(self._has_responded(each.member) for each in contacts):  # noqa: ASYNC110
                 await trio.sleep(POLL_S / 10)
+
+    def _addresses_for(self, contact: Contact) -> tuple[Address, ...]:
+        """Add a known member's last address, because a ticket lacks it for a while after the Wi-Fi returns."""
+        known = self._engine.with_peers(partial(_addresses_of, contact.member))
+        safe = [each for each in known if is_safe_target(each, self._startup.info.parsed_addresses())]
+        return tuple(dict.fromkeys((*contact.addresses, *safe[:1])))
 
     async def keep_looking_up(self, typed: str, own_code: Callable[[], str]) -> NoReturn:
         """Look up the code that the player has typed, if any, and the game's own code during every pause."""
