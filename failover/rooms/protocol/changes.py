@@ -33,6 +33,7 @@ _EXTRAS = {
     "expired": [],
     "claims": [],
     "former_phones": [],
+    "constants": b"",
 }
 """The fields that failover 0.3.0 lacks, with their defaults. Other values travel among the banned names too."""
 _PART = b"P"

@@ -153,6 +153,8 @@ class RoomState:
     claims: tuple[Claim, ...] = ()
     former_phones: tuple[FormerPhone, ...] = ()
     """In the order in which they first had their seats."""
+    constants: bytes = b""
+    """What the names of the constants in `game` stood for on the host that wrote it, if that host recorded it."""
 
     @property
     def stage(self) -> int:

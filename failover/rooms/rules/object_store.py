@@ -85,6 +85,8 @@ class ObjectStore:
         """Reads the rooms that the game saved before it had `state_types`."""
         self.layout = Layout("objects", self._catalog.digest())
         self.shape = self.layout.digest
+        self.needs_new_format = False
+        """Whether the game has an entry that failover 0.4.0 lacks, and that changes the stored bytes."""
         self._working: dict[int, _Working] = {}
         """At most one item, by the `id` of its data. Several threads can share it, because `pop` is atomic."""
         self._failed_rebuilds: set[Transient] = set()
