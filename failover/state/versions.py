@@ -47,6 +47,15 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
     return Versions(newest, oldest, level)
 
 
+def limit_upgrade(machine: object, version: int) -> int:
+    """Return the rules version that a creator or a host gives to a cluster whose members all support `version`.
+
+    A room's state machine sets `cluster_version_limit` below its `version`, so that older programs can still join.
+    It can be a member of a cluster that is already beyond the limit. The attribute is not public.
+    """
+    return min(version, getattr(machine, "cluster_version_limit", version))
+
+
 def incompatibility(versions: Versions, version: int, level: int) -> str | None:
     """Return the reason why a program cannot join a cluster, or None if the program is compatible.
 

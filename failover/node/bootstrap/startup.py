@@ -53,6 +53,7 @@ from failover.raft.messages import Entry
 from failover.state.application import Application
 from failover.state.log_records import RECORDS, Founding, MemberInfo, Versions
 from failover.state.versions import check as check_versions
+from failover.state.versions import limit_upgrade
 from failover.storage.contract import Identity, Storage
 from failover.storage.memory import MemoryStorage
 
@@ -269,7 +270,10 @@ async def open_identity(
         identity.member, start.name, all_addresses(start.addresses, transport.real), start.versions
     ).sanitized()
     if start.ticket is None and storage.get_note(NOTE_CLUSTER) is None:
-        _create_cluster(storage, identity, info, start.promise_ceiling_s, surroundings.entropy)
+        # A cluster starts at its founder's newest version. The running member then announces its full range.
+        versions = replace(info.versions, newest=limit_upgrade(start.machine, info.versions.newest))
+        founder = replace(info, versions=versions)
+        _create_cluster(storage, identity, founder, start.promise_ceiling_s, surroundings.entropy)
     fall_back_if_asked(storage, surroundings.entropy)
     known = known_cluster(storage)
     outcome = None

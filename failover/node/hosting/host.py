@@ -81,6 +81,13 @@ class Host(Generic[View]):
         """
         self._session.discard_time(self._session.context.loop.clock())
 
+    def hold_time(self, is_held: bool) -> None:
+        """Stop `time` at its latest reading, or let it continue from there. See `discard_time` about readings.
+
+        The hold ends with this member's period as host, so the next host must repeat the call.
+        """
+        self._session.hold_time(is_held, self._session.context.loop.clock())
+
     @property
     def version(self) -> int:
         """The version of the rules that the cluster uses. Commands that are proposed now get at least this one."""

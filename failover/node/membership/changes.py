@@ -80,7 +80,7 @@ from failover.state.log_records import (
     UpdateAddresses,
     UpgradeVersion,
 )
-from failover.state.versions import feature_gate_error, incompatibility
+from failover.state.versions import feature_gate_error, incompatibility, limit_upgrade
 
 log = logging.getLogger("failover")
 
@@ -241,6 +241,8 @@ class MembershipChanges:
         """Upgrade the cluster to the newest application version and library features that all members support."""
         counts_former = getattr(self._replica.machine, "waits_for_former_members", False)
         due = cluster_info.supported_by_all(counts_former=counts_former)
+        version = max(cluster_info.version, limit_upgrade(self._replica.machine, due.version))
+        due = UpgradeVersion(version, due.level)
         is_upgrade = (due.version, due.level) != (cluster_info.version, cluster_info.level)
         # Check that the running program really supports the new version. The cluster has a record of the versions
         # that this member supports, but a different build might have written that record using the same storage.

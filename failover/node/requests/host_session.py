@@ -130,6 +130,7 @@ class HostSession:
         self._began_at, self._began_us = self._loop.clock(), self._replica.time_us
         self._latest_us = self._began_us
         """The highest result of `time_us` so far."""
+        self._is_time_held = False
         self.ended = trio.Event()
         self._is_over = False
         self.queue: deque[Request] = deque()
@@ -211,6 +212,8 @@ class HostSession:
 
         Each new host resumes the clock from the time recorded in the previous host's last log entry.
         """
+        if self._is_time_held and not self._is_over:
+            return max(self._latest_us, self._replica.time_us)
         time_us = 0 if self._is_over else self._began_us + int((now - self._began_at) * 1_000_000)
         self._latest_us = max(time_us, self._latest_us)
         return max(time_us, self._replica.time_us)
@@ -218,6 +221,12 @@ class HostSession:
     def discard_time(self, now: float) -> None:
         """See `Host.discard_time`."""
         self._began_at = now - (self._latest_us + 1 - self._began_us) / 1_000_000  # 1 µs covers the rounding
+
+    def hold_time(self, is_held: bool, now: float) -> None:
+        """See `Host.hold_time`."""
+        if self._is_time_held and not is_held:
+            self.discard_time(now)
+        self._is_time_held = is_held
 
     # --- commands ---
 
