@@ -30,7 +30,7 @@ from failover.rooms.protocol.delta import patch_untrusted
 from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.play import count_accepted, holds_move, is_play
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.protocol.versions import CHANGES_VERSION, PROTOCOL_VERSION, version_refusal
+from failover.rooms.protocol.versions import CHANGES_VERSION, NEWEST_VERSION, PROTOCOL_VERSION, version_refusal
 from failover.rooms.protocol.view import RoomView, Signal
 from failover.rooms.rules.calls import OnBug, log_bug
 from failover.rooms.rules.schema import Schema
@@ -44,7 +44,7 @@ REJECTED_KEPT = 4096
 class RoomMachine:
     """The `StateMachine` of a room."""
 
-    version = PROTOCOL_VERSION
+    version = NEWEST_VERSION
     waits_for_former_members = True
     searches_for_game = True
 
@@ -53,6 +53,7 @@ class RoomMachine:
         self._game = schema.game
         self.application_id = self._game.id
         self.oldest_version = self._game.version
+        self.cluster_version_limit = schema.protocol_version
         self.legacy = LegacyReferee(schema, on_bug)
 
         # The replicated state, which snapshots contain.
@@ -88,7 +89,7 @@ class RoomMachine:
         ours = self.room.version or self._game.version
         if oldest_version != ours:
             return version_refusal(ours, oldest_version)
-        if version < PROTOCOL_VERSION and not self.room.is_legacy:
+        if version < max(self.cluster_version_limit, self._cluster_version) and not self.room.is_legacy:
             return "Your copy of the game has an older failover library than this room. You must update."
         if any(is_same_name(name, each) for each in self.room.banned):
             return "A player with your name was removed from this room."

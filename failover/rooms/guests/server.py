@@ -26,7 +26,7 @@ from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.player.requests import send_command
 from failover.rooms.protocol.commands import AnnounceGateway
-from failover.rooms.protocol.creator import public_id_for
+from failover.rooms.protocol.released import public_id_for
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
 

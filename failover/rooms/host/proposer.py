@@ -27,6 +27,7 @@ from failover.rooms.game import RoomRandom
 from failover.rooms.host import appending
 from failover.rooms.host.draft import Pace
 from failover.rooms.host.guest_presence import GuestPresence
+from failover.rooms.host.host_clock import HostClock
 from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.referee import LiveSource, Referee
 from failover.rooms.host.stalls import STALL_S, off_the_clock
@@ -34,6 +35,7 @@ from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import Answer
 from failover.rooms.protocol.changes import encode_change, encode_room
+from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.commands import TICK_S, Command, Presence, encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import RoomState
@@ -90,7 +92,8 @@ class Proposer:
         """The cluster time at which `advance` is due."""
         self.rescheduled = Signal()
         """Notified when `deadline` becomes earlier."""
-        self._guests = GuestPresence(host)
+        self._clock = HostClock(host)
+        self._guests = GuestPresence(host, self._clock.running_time)
         self._lock = trio.StrictFIFOLock()
         """Held from running a command until its change is proposed, so that the changes enter the log in order."""
         self._draws = itertools.count()
@@ -99,6 +102,8 @@ class Proposer:
         """The working state: the room as of the last proposal."""
         self._encoded = host.state.encoded
         """The encoding of `_room`, against which the next delta is computed."""
+        self._agreed = host.version
+        """The cluster's version when the working state was last reset, which selects the encoding."""
         self._last_rejected: int | None = None
         """`RoomView.last_rejected` when the working state was last reset, or None before the first reset."""
         self._may_have_proposed = False
@@ -159,7 +164,7 @@ class Proposer:
 
     @property
     def _is_current(self) -> bool:
-        """Whether every member supports this library's protocol."""
+        """Whether every member supports protocol 3."""
         return self._host.version >= PROTOCOL_VERSION
 
     def _entry(self, sender: bytes | None, *, plays: bool) -> Command:
@@ -170,7 +175,7 @@ class Proposer:
 
     async def _catch_up(self) -> None:
         """Prepare the working state for a command. A player's return thus always precedes their first command."""
-        if self._host.state.last_rejected != self._last_rejected:
+        if self._host.state.last_rejected != self._last_rejected or self._host.version != self._agreed:
             await self._start_from_committed_state()
         people = member_presence(self._host)
         if self._is_current:
@@ -186,7 +191,7 @@ class Proposer:
 
     async def _count_absent(self, newcomers: Sequence[Presence]) -> None:
         """Record how many of the newcomers have been disconnected for `ENTRY_S`."""
-        now = self._host.time
+        now = self._clock.running_time()
         absent = [each.id for each in newcomers if not each.is_connected]
         self._absent_since = {each: self._absent_since.get(each, now) for each in absent}
         count = sum(now - since >= ENTRY_S for since in self._absent_since.values())
@@ -200,15 +205,19 @@ class Proposer:
         self._may_have_proposed = True
         self._people = None
         view = self._host.state
+        agreed = self._host.version
+        must_stop_clock = self._must_stop_clock and view.room.phase == "playing"
+        self._clock.hold(must_stop_clock or view.room.clock.is_stopped)
         with off_the_clock(self._host):
-            room = migrated(self._schema, view.room)
-        if self._must_stop_clock and room.phase == "playing":
-            clock = room.clock.stopped(room.clock.read(room.time))
-            room = replace(room, clock=clock, revision=view.room.revision + 1)
+            room = _without_idle_offset(migrated(self._schema, view.room))
+        if must_stop_clock:
+            room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False
         encoded = view.encoded
-        if room is not view.room:
-            encoded = encode_room(room)
+        # A delta names its base by revision, so another encoding of the same room needs a new revision too.
+        if room is not view.room or self._encode(room, agreed) != encoded:
+            room = replace(room, revision=view.room.revision + 1)
+            encoded = self._encode(room, agreed)
             if view.room.version:
                 change = encode_change(view.room.revision, view.encoded, encoded, b"")
             else:  # a room's first change holds all of it, and depends on nothing earlier in the log
@@ -217,7 +226,11 @@ class Proposer:
         self._room = room
         self._encoded = encoded
         self._last_rejected = view.last_rejected
+        self._agreed = agreed
         self._reschedule()
+
+    def _encode(self, room: RoomState, agreed: int) -> bytes:
+        return encode_room(room, agreed, self._schema.protocol_version)
 
     async def _propose(
         self, command: Command, request: Request | None = None, sender: bytes | None = None
@@ -248,7 +261,8 @@ class Proposer:
     async def _propose_result(
         self, room: RoomState, answer: Answer, moves: object, request: Request | None
     ) -> Proposal:
-        encoded = encode_room(room)
+        room = _without_idle_offset(room)
+        encoded = self._encode(room, self._agreed)
         reply = answer.encode()
         change = encode_change(self._room.revision, self._encoded, encoded, reply, moves)
         index = await self._append(change, request)
@@ -261,6 +275,7 @@ class Proposer:
         return Proposal(index, sum(map(len, change)), reply)
 
     def _reschedule(self) -> None:
+        self._clock.hold(self._room.clock.is_stopped)
         self._ticker.follow(self._room)
         deadline = min(self._ticker.next_call(self._room), self._time_entry_deadline())
         if deadline < self.deadline:
@@ -280,6 +295,16 @@ class Proposer:
         for part in parts:
             await appending.propose(self._host, part)
         return await appending.propose(self._host, last_part, request)
+
+
+def _without_idle_offset(room: RoomState) -> RoomState:
+    """Between matches, let the game's clock catch up with the cluster's time, which a 0.4.0 host does not hold.
+
+    To the rules, that is only a longer break. During a match, it would use up a player's time.
+    """
+    if room.phase == "playing" or room.clock == GameClock():
+        return room
+    return replace(room, clock=GameClock())
 
 
 def member_presence(host: Host[RoomView]) -> list[Presence]:

@@ -14,7 +14,7 @@ from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import OUTDATED, Answer, Outcome
 from failover.rooms.protocol.commands import MALFORMED, Command, HostCommand, OwnerCommand, PlayerCommand
-from failover.rooms.protocol.creator import is_creator
+from failover.rooms.protocol.released import is_creator
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.calls import GameCaller, OnBug, log_bug
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema

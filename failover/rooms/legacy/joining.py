@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import re
 
-from failover.rooms.protocol.versions import PROTOCOL_VERSION
+from failover.rooms.protocol.versions import NEWEST_VERSION
 
-_REFUSAL = re.compile(rf"uses rules version (\d+), .* to {PROTOCOL_VERSION}")
+_REFUSAL = re.compile(rf"uses rules version (\d+), .* to {NEWEST_VERSION}")
 """That release sends nothing but this text, which is as frozen as the rest of its protocol. Later hosts answer
 from `RoomMachine.refuse_joiner`, so the library's own wording is free to change.
 """

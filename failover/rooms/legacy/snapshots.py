@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from failover.rooms.protocol.state import ROOM, RoomState
+from failover.rooms.protocol.state import DEFAULTS, ROOM, RoomState
 from failover.rooms.values.conversion import decode_untrusted, encode
 
 SNAPSHOT_FORMAT = 1
@@ -21,6 +21,5 @@ def dump_snapshot(room: RoomState) -> bytes:
 
 def load_snapshot(fields: dict[str, Any]) -> RoomState:
     """Return the room for the decoded contents of a snapshot of protocol 1."""
-    defaults: Any = ROOM.dump(RoomState())
-    room: RoomState = ROOM.load(defaults | fields | {"game": encode(fields["game"])})
+    room: RoomState = ROOM.load(DEFAULTS | fields | {"game": encode(fields["game"])})
     return room

@@ -12,48 +12,21 @@ entries, so their meaning must never change.
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import Any, NamedTuple
 
 from failover import MalformedBytes
+from failover.rooms.protocol import released
 from failover.rooms.protocol.delta import diff
-from failover.rooms.protocol.state import ROOM, RoomState
+from failover.rooms.protocol.state import DEFAULTS, ROOM, RoomState
+from failover.rooms.protocol.versions import FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
 from failover.rooms.values.conversion import decode_untrusted, encode
 
 NOT_APPLIED = b"\x00"
 """The reply to a change that did not apply to the current revision. The sender must send its command again."""
 CHUNK_SIZE = 60_000
-TYPES_PREFIX = "This is not a player's name, but the types of the values in this room: "
-"""Marks `RoomState.types` among the banned names; see `encode_room`. It is longer than any name."""
-_EXTRAS_PREFIX = "This is not a player's name, but fields that older libraries do not know: "
-_EXTRAS = {
-    "clock": {"offset": 0.0, "stopped_at": None},
-    "inputs": [],
-    "away": [],
-    "expired": [],
-    "claims": [],
-    "former_phones": [],
-    "constants": b"",
-}
-"""The fields that failover 0.3.0 lacks, with their defaults. Other values travel among the banned names too."""
 _PART = b"P"
 _CHANGE = b"C"
 _MOVE = b"M"
-_OPTIONAL = {
-    "watchers": [],
-    "absent_members": 0,
-    "lobby": b"",
-    "lobby_shape": "",
-    "start_refusal": "",
-    "event_count": 0,
-    "events": [],
-    "guests": {},
-    "gateways": {},
-    "public_id": "",
-    "guest_code": "",
-    "types": "",
-}
-"""The fields that protocol 3 adds. Each is left out while it has its default, as under protocol 2."""
 
 
 class Change(NamedTuple):
@@ -77,50 +50,40 @@ class Part(NamedTuple):
     data: bytes
 
 
-def encode_room(room: RoomState) -> bytes:
-    """Encode everything about a room except its clock, which every log entry carries anyway."""
+def encode_room(room: RoomState, agreed: int = PROTOCOL_VERSION, needed: int = PROTOCOL_VERSION) -> bytes:
+    """Encode everything about a room except its time, which every log entry carries anyway.
+
+    Under protocol 4, a room is the array `[4, fields]`, whose map holds the fields that differ from their
+    defaults. For earlier protocols, see `released`.
+
+    Args:
+        agreed: The cluster's version, which every member can decode.
+        needed: The `Schema.protocol_version` of the rules that have written the room.
+    """
     dumped: Any = ROOM.dump(room)
-    plain = dumped | {"time": 0.0, "types": ""}
-    # Members with failover 0.3.0 reject a new field, but they keep a banned name, even as the host.
-    banned = list(room.banned)
-    if room.types:
-        banned.append(room.types)
-    extras = {name: value for name, default in _EXTRAS.items() if (value := plain.pop(name)) and value != default}
-    if extras:
-        banned.append(_EXTRAS_PREFIX + encode(extras).hex())
-    plain["banned"] = banned
-    return encode({name: value for name, value in plain.items() if value or name not in _OPTIONAL})
+    fields = dumped | {"time": 0.0}
+    if needed > max(agreed, PROTOCOL_VERSION):
+        # Some member has an older library, and may never return, so play cannot wait for it. It can replicate this
+        # room, but must not show or host it. Every release refuses both for a newer version of the game.
+        fields |= {"version": needed, "game_version": room.version}
+    if agreed < FIELDS_VERSION:
+        return encode(released.pack(fields))
+    return encode([4, {name: value for name, value in fields.items() if value != DEFAULTS.get(name)}])
 
 
 def decode_room_untrusted(encoded: bytes) -> RoomState:
-    """Reverse `encode_room`. Raises MalformedBytes or Mismatch."""
-    plain = decode_untrusted(encoded)
-    if type(plain) is dict and type(plain.get("banned")) is list:
-        plain = _OPTIONAL | _EXTRAS | plain | _split_banned(plain["banned"])
-    room: RoomState = ROOM.load(plain)
+    """Reverse `encode_room`, ignoring the optional fields of later releases. Raises MalformedBytes or Mismatch."""
+    match decode_untrusted(encoded):
+        case dict(packed):
+            fields = released.unpack_untrusted(packed)
+        case [4, dict(stored)]:
+            fields = DEFAULTS | stored
+        case _:
+            raise MalformedBytes("a room is malformed")
+    if fields.get("version") in range(FIELDS_VERSION, NEWEST_VERSION + 1):
+        fields["version"] = fields.get("game_version")
+    room: RoomState = ROOM.load({name: value for name, value in fields.items() if name in DEFAULTS})
     return room
-
-
-def _split_banned(entries: list[object]) -> dict[str, object]:
-    """Return the fields that are encoded as banned names, including the real names."""
-    names: list[object] = []
-    fields: dict[str, object] = {"banned": names}
-    for entry in entries:
-        if isinstance(entry, str) and entry.startswith(TYPES_PREFIX):
-            fields["types"] = entry
-        elif isinstance(entry, str) and entry.startswith(_EXTRAS_PREFIX):
-            fields |= _parse_extras(entry.removeprefix(_EXTRAS_PREFIX))
-        else:
-            names.append(entry)
-    return fields
-
-
-def _parse_extras(digits: str) -> dict[str, object]:
-    with suppress(ValueError):
-        extras = decode_untrusted(bytes.fromhex(digits))
-        if type(extras) is dict:
-            return {name: value for name, value in extras.items() if name in _EXTRAS}
-    raise MalformedBytes("the extra fields of a room are malformed")
 
 
 def encode_change(base: int | None, old: bytes, new: bytes, reply: bytes, moves: object = b"") -> list[bytes]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player, has_guests
 from failover.rooms.protocol.answers import LastCall
@@ -93,8 +93,8 @@ class FormerPhone:
 class RoomState:
     """An immutable value that holds everything about a room, so any thread can read it.
 
-    Saved rooms store this class, and the classes in its fields, by field name. Changing their fields needs a new
-    protocol.
+    Saved rooms store this class, and the classes in its fields, by field name. A new field here needs a row in
+    `released.FIELDS`. Any other change, even of a default, needs a new protocol.
     """
 
     phase: Literal["lobby", "playing", "over"] = "lobby"
@@ -138,7 +138,7 @@ class RoomState:
     gateways: dict[bytes, tuple[str, ...]] = field(default_factory=dict)
     """The addresses, as "IP:PORT", at which each member serves guests."""
     public_id: str = ""
-    """Identifies the room to browsers, and its creator to hosts (see `creator`). It is not a secret."""
+    """Identifies the room to browsers, and its creator to hosts (see `released`). It is not a secret."""
     guest_code: str = ""
     """The secret in `Room.url`. A kick clears it, and the first member to notice supplies a new one."""
     types: str = ""
@@ -346,3 +346,5 @@ class RoomState:
 
 
 ROOM = Converter(RoomState, "room")
+DEFAULTS = cast("dict[str, Any]", ROOM.dump(RoomState()))
+"""The default of each field, as plain data."""

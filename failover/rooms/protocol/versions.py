@@ -6,6 +6,8 @@ They use the cluster's version, which the library raises only when every member 
     Protocol 2  The log holds changes. From here on, the cluster's version is `GAME_VERSION_MAX` plus the protocol,
                 and `Game.version` is part of the room's state instead.
     Protocol 3  Adds `Absent`, `Batch`, `Enter`, `Watch`, the gateways' commands, and the room's optional fields.
+    Protocol 4  Every field of the room has its own key. Failover 0.3.0 and 0.4.0 lack this protocol, so a room
+                uses it only if its game needs it; see `Schema.protocol_version`.
 """
 
 from __future__ import annotations
@@ -15,6 +17,11 @@ GAME_VERSION_MAX = 65_000
 CHANGES_VERSION = GAME_VERSION_MAX + 2
 """The first cluster version whose log holds changes."""
 PROTOCOL_VERSION = GAME_VERSION_MAX + 3
+"""The cluster version that every room reaches once its members support it."""
+FIELDS_VERSION = GAME_VERSION_MAX + 4
+"""The first cluster version in which no field travels as a banned name."""
+NEWEST_VERSION = FIELDS_VERSION
+"""Every member announces this, whatever its game needs, so a game that stops needing it can open its rooms."""
 
 
 def version_refusal(room_version: int, joiner_version: int) -> str:

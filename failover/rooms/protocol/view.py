@@ -45,7 +45,7 @@ class RoomView:
     """Notified only when a match starts or ends, so that other moves do not wake the host's tasks."""
     events: EventLog
     is_current: bool
-    """Whether the members have agreed on this library's protocol, so that all commands can be used."""
+    """Whether the members have agreed on protocol 3 or later, so that all commands can be used."""
     generation: bytes
     """The generation of the last command."""
     last_revisions: Mapping[bytes, int]

@@ -6,7 +6,6 @@ import json
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from failover.rooms.protocol.changes import TYPES_PREFIX
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.values.conversion import Converter, Mismatch
 from failover.rooms.values.layout_search import find_undo, undone
@@ -29,9 +28,7 @@ class SavedTypes:
     def dump(self) -> str:
         """Return the value for `RoomState.types`."""
         rows = {name: layout.rows for name, layout in self.layouts.items()}
-        return TYPES_PREFIX + json.dumps(
-            [self.version, self.stale_events, rows], separators=(",", ":"), sort_keys=True
-        )
+        return json.dumps([self.version, self.stale_events, rows], separators=(",", ":"), sort_keys=True)
 
 
 def saved_types(room: RoomState) -> SavedTypes:
@@ -57,7 +54,7 @@ def saved_layout(room: RoomState, converter: Converter, digest: str, data: bytes
 @lru_cache(maxsize=16)
 def _parse(text: str) -> SavedTypes:
     try:
-        version, stale_events, rows = _STORED.load(json.loads(text.removeprefix(TYPES_PREFIX)))
+        version, stale_events, rows = _STORED.load(json.loads(text))
         return SavedTypes(version, stale_events, {name: from_rows(each) for name, each in rows.items()})
     except (ValueError, IndexError, RecursionError, Mismatch):
         return SavedTypes()

@@ -15,7 +15,7 @@ from failover import MalformedBytes, UsageError
 from failover.node.recovery.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, ROLE, TICK_RATE, Game, Player
 from failover.rooms.protocol.state import RoomState, Timer
-from failover.rooms.protocol.versions import GAME_VERSION_MAX
+from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION
 from failover.rooms.rules.annotated_store import AnnotatedStore, SharingWarnings
 from failover.rooms.rules.object_store import ObjectStore, annotated_store_for, listed_types
 from failover.rooms.rules.saved_types import saved_layout
@@ -140,6 +140,16 @@ class Schema:
                 raise UsageError(f"{self.qualified(name)} is a lobby move, so {_LOBBY_NEEDED}")
         if self.lobby is not None:
             self.store_lobby(RoomState(), _new_lobby(kind))
+
+    @property
+    def protocol_version(self) -> int:
+        """The cluster version that this game needs. Libraries that lack it are locked out of the game's rooms.
+
+        Add a condition here for each new API that changes the stored or sent bytes.
+        """
+        if isinstance(self.state, ObjectStore) and self.state.needs_new_format:
+            return FIELDS_VERSION
+        return PROTOCOL_VERSION
 
     def overrides(self, name: str) -> bool:
         """Return whether the game defines one of `Game`'s optional methods. A move of that name does not count."""

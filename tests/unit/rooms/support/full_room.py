@@ -1,0 +1,22 @@
+"""A room in which every field that failover 0.3.0 lacks has a value."""
+
+from dataclasses import replace
+
+from failover.rooms.protocol.clock import GameClock
+from failover.rooms.protocol.released import public_id_for
+from failover.rooms.protocol.state import Claim, FormerPhone, Guest
+
+
+def with_later_fields(room):
+    return replace(
+        room,
+        banned=("Eve",),
+        clock=GameClock(2.0, 1.0),
+        inputs=(0, 7),
+        away=(b"Gil",),
+        expired=(b"Hal",),
+        claims=(Claim(b"Gil", b"second token", 123),),
+        former_phones=(FormerPhone(b"Gil", Guest(b"first token", "10.0.0.1", 1.0, 0)),),
+        public_id=public_id_for(b"Ada"),
+        constants=b"cards",
+    )
