@@ -3,6 +3,7 @@
 `Logbook` uses only what release 0.2.0 has.
 """
 
+import enum
 from dataclasses import dataclass, field
 
 from failover import rooms
@@ -83,3 +84,59 @@ if hasattr(rooms, "lobby_move"):
             return len(table.lines)
 
     GAMES.append(PartyLogbook)
+
+if hasattr(rooms, "tick"):
+
+    class PausingLogbook(PartyLogbook):
+        @move
+        def pause(self, lines, ctx, number: int) -> None:
+            if ctx.is_clock_stopped:
+                ctx.start_clock()
+            else:
+                ctx.stop_clock()
+
+    class Heading(enum.Enum):
+        LEFT = -1
+        RIGHT = 1
+
+    class Boat:
+        def __init__(self, lake):
+            self.lake = lake
+            self.heading = Heading.RIGHT
+            self.position = 0.0
+
+    class Lake:
+        def __init__(self):
+            self.boats = [Boat(self) for _ in range(3)]
+            self.leader = self.boats[0]
+            self.rings = {}
+
+    class Regatta(Game[Lake]):
+        id = "org.example.regatta"
+        max_players = 3
+        max_spectators = 2
+        state_types = (Boat, Heading)
+        live_type = int
+        finish = Logbook.finish
+        pause = PausingLogbook.pause
+
+        def setup(self, ctx):
+            return Lake()
+
+        @rooms.tick(2)
+        def sail(self, lake, ctx, dt):
+            for seat, speed in ctx.live.items():
+                boat = lake.boats[seat]
+                boat.position += boat.heading.value * speed * dt
+            lake.leader = max(lake.boats, key=lambda boat: boat.position)
+
+        @move
+        def write(self, lake, ctx, number: int) -> None:
+            lake.boats[ctx.player.seat].heading = ctx.random.choice(list(Heading))
+            ctx.start_timer(self.ring, number, number)
+
+        @timer
+        def ring(self, lake, ctx, number: int):
+            lake.rings[number] = (ctx.time, lake.leader)
+
+    GAMES = [PausingLogbook, Regatta]

@@ -4,10 +4,9 @@ import json
 import sys
 from random import Random
 
-from failover.rooms.conversion import encode
-from failover.rooms.schema import schema_of
+from cbor2 import dumps as encode
 
-from failover import Context, Epoch
+from failover import Context, Epoch, rooms
 from failover.rooms import machine
 from tests.tools.room_transcripts.games import GAMES
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
@@ -18,6 +17,8 @@ STEPS = 250
 
 class Commands:
     """Draws well-formed commands, most of which make sense in the current room."""
+
+    moves = ("write", "write", "write", "finish", "choose")
 
     def __init__(self, rng, protocol):
         self.rng = rng
@@ -80,12 +81,31 @@ class Commands:
     def move(self, room):
         # There is no move for a future match, because the releases word that rejection differently.
         match = self.rng.choice([room.match] * 9 + [0])
-        name = self.rng.choice(["write", "write", "write", "finish", "choose"])
+        name = self.rng.choice(self.moves)
         return [match, name, encode({"number": self.rng.choice([0, 0, 1, 2, 3, 4, "five"])})]
 
 
-def protocol_1(schema, epoch, commands):
-    member = machine.RoomMachine(schema, lambda name, error: None)
+class LoopCommands(Commands):
+    """Adds what release 0.4.0 has introduced."""
+
+    moves = (*Commands.moves, "pause", "pause")
+
+    def draw(self, room):
+        rng = self.rng
+        owners = [each.name for each in room.people if each.is_owner and not each.is_guest]
+        if owners and room.claims and rng.random() < 0.2:
+            return owners[0], ["answer claim", room.claims[0].token_hash, rng.random() < 0.8]
+        if owners and room.phase != "playing" and rng.random() < 0.2:
+            return owners[0], ["start"]
+        if room.away and rng.random() < 0.2:
+            return None, ["expire", rng.choice(room.away)]
+        return super().draw(room)
+
+
+def protocol_1(game, epoch, commands):
+    from failover.rooms.schema import schema_of
+
+    member = machine.RoomMachine(schema_of(game), lambda name, error: None)
     for index in range(1, STEPS):
         name, plain = commands.draw(member.room)
         command = encode(plain)
@@ -93,14 +113,15 @@ def protocol_1(schema, epoch, commands):
         yield Step(name, command.hex(), fingerprint(reply), fingerprint(*member.snapshot()))
 
 
-def protocol_3(schema, epoch, commands):
+def protocol_3(game, epoch, commands):
     from failover.rooms.guest_referee import GuestReferee
     from failover.rooms.proposer import _moves_in
+    from failover.rooms.schema import schema_of
     from failover.rooms.state import RoomState
 
     from failover.rooms.game import RoomRandom
 
-    referee = GuestReferee(schema, lambda name, error: None)
+    referee = GuestReferee(schema_of(game), lambda name, error: None)
     room = RoomState(version=1)
     for index in range(1, STEPS):
         name, plain = commands.draw(room)
@@ -112,15 +133,28 @@ def protocol_3(schema, epoch, commands):
         yield Step(name, command.hex(), fingerprint(reply), fingerprint(*entries))
 
 
+def protocol_3_with_loop(game, epoch, commands):
+    from tests.tools.room_transcripts.loop_host import LoopHost
+
+    host = LoopHost(game, epoch)
+    for index in range(1, STEPS):
+        name, plain = commands.draw(host.room)
+        yield host.run(index, name, encode(plain))
+
+
 def main(seeds):
+    source = Commands
     recorders = {1: protocol_1}
     if hasattr(machine, "encode_change"):
         recorders[3] = protocol_3
+    if hasattr(rooms, "tick"):
+        source = LoopCommands
+        recorders = {3: protocol_3_with_loop}
     for protocol, record in recorders.items():
         for seed in range(seeds):
             game = GAMES[seed % len(GAMES)]
-            commands = Commands(Random(f"{len(GAMES)} {seed}"), protocol)
-            steps = list(record(schema_of(game), Epoch(bytes(16), seed), commands))
+            commands = source(Random(f"{len(GAMES)} {seed}"), protocol)
+            steps = list(record(game, Epoch(bytes(16), seed), commands))
             print(json.dumps({"protocol": protocol, "game": game.__name__, "seed": seed, "steps": steps}))
 
 

@@ -1,6 +1,7 @@
 """Recorded commands give the same bytes as in the released libraries. See `tests.tools.room_transcripts`."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -10,13 +11,16 @@ from failover.rooms.host import claims, guests, seating
 from failover.rooms.host.draft import Draft
 from failover.rooms.host.referee import Referee
 from failover.rooms.machine import RoomMachine
-from failover.rooms.protocol.changes import encode_change, encode_room
+from failover.rooms.protocol import released
+from failover.rooms.protocol.changes import decode_room_untrusted, encode_change, encode_room
 from failover.rooms.protocol.commands import encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import Guest, RoomState
 from failover.rooms.rules.schema import schema_of
+from failover.rooms.values.conversion import decode_untrusted, encode
 from tests.support.paths import RELEASED_DATA
 from tests.tools.room_transcripts import games
+from tests.tools.room_transcripts.loop_host import LoopHost
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 
 
@@ -97,3 +101,28 @@ def test_protocol_3_gives_the_released_commands_replies_and_log_entries(transcri
         moves = record_of(command, answer)
         entries = encode_change(before.revision, encode_room(before), encode_room(room), reply, moves)
         assert fingerprint(*entries) == step.result, (context, command)
+
+
+def encode_without_clock_revision(room):
+    """Leave out the only extra that today's library adds in these games, and that 0.4.0 ignores."""
+    plain = decode_untrusted(encode_room(room))
+    if room.clock != RoomState().clock:
+        prefix, digits = plain["banned"][-1].split(": ")
+        extras = decode_untrusted(bytes.fromhex(digits))
+        del extras["clock_revision"]
+        plain["banned"][-1] = f"{prefix}: {encode(extras).hex()}"
+    return encode(plain)
+
+
+def test_every_field_of_0_4_0_gives_the_released_replies_and_log_entries():
+    unused = {each.name for each in released.FIELDS if each.release == "0.4.0"}
+    empty = RoomState()
+    for case in transcripts(3, "13c6b386"):
+        (transcript,) = case.values
+        epoch = Epoch(bytes(16), transcript["seed"])
+        host = LoopHost(getattr(games, transcript["game"]), epoch, encode_without_clock_revision)
+        for step, data, context in steps_of(transcript):
+            assert host.run(context.index, step.sender, data) == step, (context, parse_command_untrusted(data))
+            assert decode_room_untrusted(host.encoded) == replace(host.room, time=0.0)
+            unused = {name for name in unused if getattr(host.room, name) == getattr(empty, name)}
+    assert not unused
