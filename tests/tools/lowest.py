@@ -14,7 +14,19 @@ from tests.tools.environments import LOCK_FILE, PIP_INSTALL, SHOWCASE, add_only_
 
 FOLDER = ROOT / "build" / "lowest"
 PYTHON = FOLDER / ("Scripts" if sys.platform == "win32" else "bin") / "python"
-NOT_NEEDED = ("atheris", "griffe", "ruff", "mypy", "types-", "pyinstaller", "pyright", "pokerkit", "rlcard")
+NOT_NEEDED = (
+    "atheris",
+    "griffe",
+    "ruff",
+    "mypy",
+    "types-",
+    "pyinstaller",
+    "pyright",
+    "pokerkit",
+    "rlcard",
+    "pymunk",
+    "networkx",
+)
 """Prefixes of the development tools that this check does not need to install."""
 TESTS = ("pytest", "tests/unit/node/test_membership.py", "tests/integration/node/test_membership.py")
 
