@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from failover.rooms.objects import classes
+from failover.rooms.objects import classes, libraries
 from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.declarations import Transient
 from failover.rooms.objects.encoding import ATOMS, FormName
@@ -51,6 +51,7 @@ class Kind:
         if self.tuple_fields:
             self.codec_name = "namedtuple"
         self._has_only_dict = not self.slots and not self.tuple_fields and self.dict_of is not None
+        self._is_sprite_group = libraries.is_sprite_group(cls)
         self._is_bare = not self.slots and not self.tuple_fields and self.dict_of is None
         self._plan = lru_cache(_PLANS_KEPT)(self._new_plan)
         self._bare_form = FormName(name, False, self.codec_name).encode()
@@ -91,7 +92,7 @@ class Kind:
     def split(self, value: Any) -> tuple[bytes, Iterable[Any]]:
         """Return an instance's encoded `FormName`, and the attribute values that go with it. Raises Mismatch.
 
-        The values are a list only if some attributes are transient.
+        The values are a list if the next instance needs this call too, even if it has the same attributes.
         """
         if self._has_only_dict:
             attributes = value.__dict__
@@ -100,6 +101,10 @@ class Kind:
         else:
             attributes = self.attributes(value)
         form, sources = self._plan(*attributes)
+        if self._is_sprite_group:
+            _forget_killed_sprites(attributes)
+            if sources is None:
+                return form, list(attributes.values())
         if sources is None:
             return form, attributes.values()
         values = list(attributes.values())
@@ -167,6 +172,15 @@ def codec_for(cls: type, codecs: dict[type, Codec]) -> Codec | None:
     if classes.class_attribute(cls, "__del__") is not classes.MISSING:
         raise Mismatch("has a __del__ method that would run for every copy")
     return codec
+
+
+def _forget_killed_sprites(group: dict[str, Any]) -> None:
+    """Empty a pygame group's list of the areas to erase. Only drawing does that, and the host never draws.
+
+    The list stays in the state, because a member with failover 0.4.0 needs it to draw and to host.
+    """
+    if type(areas := group.get("lostsprites")) is list:
+        areas.clear()
 
 
 def _inherited(cls: type, transients: Sequence[Transient]) -> list[Transient]:
