@@ -2,25 +2,31 @@
 
 The writer stops at the first problem and tracks no paths, so that it stays fast. This module then walks the state
 again. It also enters the classes that are not listed yet, so that one round of edits fixes everything.
+It stops at an object of another library that listing cannot fix, because the author cannot act on its insides.
 """
 
 from __future__ import annotations
 
 import enum
 import inspect
+import io
 import sys
 import types
 from collections import deque
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import cache
 from typing import Any
 
 from failover.rooms.failures import describe
+from failover.rooms.objects import classes, libraries
 from failover.rooms.objects.catalog import Catalog
-from failover.rooms.objects.classes import source_name
 from failover.rooms.objects.encoding import ATOMS, INTEGER_BITS_MAX, OBJECTS_MAX, is_too_large
+from failover.rooms.objects.handles import HANDLES
 from failover.rooms.objects.kinds import Kind
 from failover.rooms.objects.outside import Constants
+from failover.rooms.objects.suggestions import Source, Suggester, is_stateless, public_name
 from failover.rooms.values.conversion import Converter
 from failover.rooms.values.shapes import Mismatch
 
@@ -41,14 +47,6 @@ class _Place:
             path = f"{path[: _PATH_MAX // 3]} ... {path[-_PATH_MAX // 2 :]}"
         return _Place(path, owner or self.owner, attribute or self.attribute)
 
-    def transient(self) -> str | None:
-        """Return the entry that would leave this place out of the state."""
-        if self.owner is None:
-            return None
-        public_name = self.attribute.rpartition("__")[2].lstrip("_")
-        name = public_name if self.attribute in self.owner.spellings(public_name) else self.attribute
-        return f'transient({source_name(self.owner.cls)}, "{name}")'
-
 
 class Survey:
     """Walks a state, and collects its problems. One that occurs in many objects is reported once.
@@ -63,7 +61,17 @@ class Survey:
         self._home = home
         self._available = Catalog(()).codecs
         """The built-in codecs, including those whose modules were imported too late."""
-        self._kinds = dict(catalog.kinds)
+        self._kinds = HANDLES | catalog.kinds
+        self._suggest = Suggester(home)
+        self._own_packages = {home.partition(".")[0], libraries.package_of(type(state))}
+        self._candidates: dict[type, Kind | None] = {}
+        self._library_bases: dict[type, type | None] = {}
+        self._library_attributes = cache(classes.declared_attributes)
+        self._listable: dict[int, object] = {}
+        """The objects of libraries, and their parts, that are known to need only more entries."""
+        self._opaque: set[type] = set()
+        self._imports: set[str] = set()
+        self._needs_edits = False
         self._problems: dict[str, Mismatch] = {}
         self.entries: dict[str, None] = {}
         """The source code of what must be added to `state_types`, in order."""
@@ -76,7 +84,7 @@ class Survey:
             elif id(value) not in seen:
                 seen[id(value)] = value
                 queue.extend(self._visit(value, place))
-                if type(value) not in self._kinds:
+                if type(value) not in self._kinds or type(value) in self._opaque:
                     del seen[id(value)]  # each attribute that holds it needs its own remedy
 
     @property
@@ -84,12 +92,40 @@ class Survey:
         """The problems, starting with those closest to the root."""
         return list(self._problems.values())
 
-    def _report(self, place: _Place, problem: str, entry: str | None = None) -> None:
-        problem = problem.replace(f"({self._home}.", "(")
-        key = problem if entry else f"{problem} {place.transient()}"
-        self._problems.setdefault(key, Mismatch(problem, place.path))
+    def summary(self, game: str) -> str:
+        """Return the line that follows the problems. It ends with the entries, so that they are easy to copy."""
+        sentences = []
+        if self._imports:
+            statements = ", ".join(f"`{each}`" for each in sorted(self._imports))
+            sentences.append(f"The rules then need {statements}.")
+        if len(self._problems) > 1 and self.entries:
+            if self._needs_edits:
+                sentences.append("These entries fix only some of the problems.")
+            sentences.append(f"The suggested entries for {game}.state_types: {', '.join(self.entries)}")
+        return " ".join(sentences)
+
+    def _report(self, place: _Place, problem: str, entry: Source | None = None, *, cause: str = "") -> None:
         if entry:
-            self.entries[entry.replace(f"({self._home}.", "(")] = None
+            cause = entry.text
+            self.entries[entry.text] = None
+            self._imports.update(entry.imports)
+        else:
+            self._needs_edits = True
+        cause = cause or f"{problem} {place.owner and place.owner.name} {place.attribute}"
+        self._problems.setdefault(cause, Mismatch(problem, place.path))
+
+    def _leave_out(self, place: _Place, cls: type) -> tuple[Source, str]:
+        """Return the entry that leaves a place out of the state, and the advice to add it."""
+        assert place.owner is not None
+        is_whole = place.path.endswith(f".{place.attribute}")
+        entry = self._suggest.transient(place.owner, place.attribute, cls if is_whole else None)
+        self._imports.update(entry.imports)
+        advice = f"if it is not state, add {entry.text} to state_types"
+        if is_whole and is_stateless(cls):
+            return entry, advice
+        subject = "it" if is_whole else f"all of {place.attribute}"
+        result = "None" if place.owner.needs_placeholder(place.attribute) else "the class's default"
+        return entry, f"{advice} ({subject} becomes {result} unless you pass rebuild=...)"
 
     def _check_atom(self, value: Any, place: _Place) -> None:
         if type(value) is int and is_too_large(value):
@@ -107,6 +143,9 @@ class Survey:
                 self._constants.check(value)
             except Mismatch as error:
                 self._report(place, error.problem)
+        elif base := self._opaque_base(value):
+            self._opaque.add(cls)
+            self._foreign(cls, base, place)
         elif cls in self._kinds:
             yield from self._parts(self._kinds[cls], value, place)
         elif issubclass(cls, type):
@@ -120,13 +159,107 @@ class Survey:
         elif kind := self._new_kind(cls, place):
             yield from self._parts(kind, value, place)
 
+    def _is_foreign(self, cls: type) -> bool:
+        """Return whether a class belongs to a library. The game's model can be an installed package too."""
+        package = libraries.package_of(cls)
+        if cls in self._catalog.codecs or cls in HANDLES or cls.__module__ == "pygame.sprite":
+            return False
+        if package in libraries.TOOLKITS:
+            return True
+        if cls in self._catalog.kinds or package in ("builtins", "abc", "typing", "collections"):
+            return False
+        is_own = package in self._own_packages or sys.modules.get(package) in self._catalog.namespaces
+        return libraries.is_infrastructure(cls) or (libraries.is_installed(package) and not is_own)
+
+    def _candidate(self, cls: type) -> Kind | None:
+        """Return how a class is stored once it is listed, or None if listing it would not help."""
+        if cls not in self._candidates:
+            kind = self._kinds.get(cls)
+            if kind is None and not libraries.is_infrastructure(cls):
+                with suppress(Mismatch):
+                    kind = self._catalog.new_kind(cls)
+            self._candidates[cls] = kind
+        return self._candidates[cls]
+
+    def _opaque_base(self, value: Any) -> type | None:
+        """Return the library's class that keeps an object from being stored by its attributes, if any."""
+        cls = type(value)
+        if cls not in self._library_bases:
+            self._library_bases[cls] = next(filter(self._is_foreign, cls.__mro__), None)
+        base = self._library_bases[cls]
+        if base is None or cls in self._catalog.codecs or cls in HANDLES:
+            return None
+        kind = self._candidate(cls)
+        if kind is None:
+            return base if libraries.needs_opengl(cls) else None
+        if cls in self._opaque or (libraries.needs_opengl(cls) and cls not in self._kinds):
+            return base
+        package = libraries.package_of(base)
+        parts = [value]
+        if (
+            base is not cls and package not in libraries.TOOLKITS
+        ):  # a subclass's own attributes get their own advice
+            inherited = self._library_attributes(base)
+            parts = [item for name, item in _stored_attributes(kind, value).items() if name in inherited]
+        return None if self._can_list(parts, cls, package) else base
+
+    def _can_list(self, parts: list[Any], owner: type, package: str) -> bool:
+        """Return whether listing classes and functions is enough for what a package keeps in these values."""
+        seen: dict[int, object] = {}
+        queue = list(parts)
+        for value in queue:
+            cls = type(value)
+            if cls in ATOMS or id(value) in seen or id(value) in self._listable:
+                continue
+            seen[id(value)] = value
+            if id(value) in self._catalog.constants or issubclass(cls, type | enum.Enum) or cls is object:
+                continue
+            if inspect.isroutine(value) and _has_global_name(value):
+                continue
+            kind = self._candidate(cls)
+            if kind is None:
+                return False
+            is_container = kind.codec is not None and not kind.codec.is_custom
+            if not (cls is owner or is_container or libraries.package_of(cls) == package):
+                del seen[id(value)]  # it gets its own advice
+                continue
+            attributes = _stored_attributes(kind, value)
+            if any(map(kind.hides_method, attributes)):
+                return False
+            queue += attributes.values()
+            if is_container:
+                with suppress(Exception):  # `_parts` reports this
+                    queue += kind.items(value)
+        self._listable |= seen
+        return True
+
+    def _foreign(self, cls: type, base: type, place: _Place) -> None:
+        what = f"is a {cls.__name__}"
+        package = libraries.package_of(base)
+        if libraries.needs_opengl(cls):
+            self._report(place, f"{what}, which {libraries.OPENGL_ADVICE}", cause="OpenGL")
+        elif libraries.is_physics_object(cls):
+            problem = f"{what}, whose contents pymunk keeps in native memory"
+            self._report(place, f"{problem}; {libraries.PYMUNK_ADVICE}", cause="physics")
+        elif libraries.is_network_graph(cls):
+            entry = self._suggest.graph_adapter(cls)
+            self._report(place, f"{what} from networkx; add {entry.text} to state_types", entry)
+        elif base is not cls:
+            problem = f"{what}, whose base class {self._suggest.name(base).text} cannot be stored"
+            self._unsupported(cls, place, problem, ", or keep its data in a class without that base")
+        else:
+            alternative = f"; if {package} is your game's model, list it instead"
+            if package in libraries.TOOLKITS:
+                alternative = ""
+            self._unsupported(cls, place, f"{what} from {package}, which cannot be stored as it is", alternative)
+
     def _new_kind(self, cls: type, place: _Place) -> Kind | None:
         try:
             kind = self._catalog.new_kind(cls)
         except Mismatch as error:
             self._unsupported(cls, place, f"is a {cls.__name__}, which {error.problem}")
             return None
-        if _is_infrastructure(cls):
+        if libraries.is_infrastructure(cls):
             self._unsupported(cls, place, f"is a {cls.__name__}, which cannot be stored")
             return None
         self._unlisted(cls, place, f"is a {cls.__name__}")
@@ -134,51 +267,64 @@ class Survey:
         return kind
 
     def _unlisted(self, cls: type, place: _Place, what: str) -> None:
-        module = sys.modules.get(cls.__module__)
-        entry = cls.__module__
-        is_own = cls.__module__ in (self._home, "__main__", "types") or "<locals>" in cls.__qualname__
-        if is_own or _is_infrastructure(cls) or module in self._catalog.namespaces:
-            entry = source_name(cls).removeprefix(f"{self._home}.")
-        self._report(place, f"{what}, which is not listed; add {entry} to state_types", entry)
+        entry = self._listing(cls)
+        self._report(place, f"{what}, which is not listed; add {entry.text} to state_types", entry)
+
+    def _listing(self, cls: type) -> Source:
+        """Return the entry that lists a class, if possible with the related ones that later moves may need."""
+        module = cls.__module__
+        package = libraries.package_of(cls)
+        listed = self._catalog.namespaces
+        is_own = module in (self._home, "__main__", "types") or "<locals>" in cls.__qualname__
+        if is_own or libraries.is_infrastructure(cls) or sys.modules.get(module) in listed:
+            return self._suggest.name(cls)
+        if package in libraries.TOOLKITS:
+            return self._suggest.module(module) if module == "pygame.sprite" else self._suggest.name(cls)
+        has_the_rules = package == self._home.partition(".")[0]
+        if libraries.is_installed(package) and not has_the_rules and sys.modules.get(package) not in listed:
+            return self._suggest.module(package)
+        return self._suggest.module(module)
 
     def _function(self, function: Any, place: _Place) -> None:
-        is_bound = not isinstance(getattr(function, "__self__", None), types.ModuleType | None)
-        if "<" not in function.__qualname__ and not is_bound:
-            entry = source_name(function).removeprefix(f"{self._home}.")
+        if _has_global_name(function):
+            entry = self._suggest.name(function)
             self._report(
-                place, f"is a function, which must be listed by itself; add {entry} to state_types", entry
+                place, f"is a function, which must be listed by itself; add {entry.text} to state_types", entry
             )
             return
         remedy = 'use a named function and list that, or list the table that holds it, as in {"FX": model.FX}'
         if place.path.endswith(".default_factory"):
             remedy = "set default_factory to int, list, or a function that is listed in state_types"
-        elif transient := place.transient():
-            remedy += f", or if it is not state, add {transient} to state_types"
+        elif place.owner is not None:
+            _, advice = self._leave_out(place, type(function))
+            remedy += f", or {advice}"
         self._report(place, f"is the function {function.__qualname__}, which has no global name; {remedy}")
 
-    def _unsupported(self, cls: type, place: _Place, problem: str) -> None:
+    def _unsupported(self, cls: type, place: _Place, problem: str, alternative: str = "") -> None:
         if cls in self._available and cls not in self._catalog.codecs:
             package = cls.__module__.partition(".")[0]
             self._report(place, f"is a {cls.__name__}; import {package} before the room opens")
             return
-        remedy = f"add adapter({source_name(cls)}, dump=..., load=...)"
-        if hasattr(cls, "__next__"):
+        remedy = f"add adapter({self._suggest.name(cls).text}, dump=..., load=...)"
+        is_iterator = hasattr(cls, "__next__") and not issubclass(cls, io.IOBase)
+        if is_iterator:
             remedy = "keep its position in a list or a number"
-        elif getattr(sys.modules.get(cls.__module__), cls.__name__, None) is not cls:
+        elif public_name(cls) is None:
             remedy = "replace it with plain data"
-        if entry := place.transient():
-            remedy = f"if it is not state, add {entry} to state_types, or else {remedy}"
-        is_likely_state = hasattr(cls, "__next__") or "__call__" in dir(cls)
-        self._report(place, f"{problem}; {remedy}", None if is_likely_state else entry)
+        entry = None
+        if place.owner is not None:
+            entry, advice = self._leave_out(place, cls)
+            remedy = f"{advice}, or else {remedy}"
+        is_likely_state = is_iterator or "__call__" in dir(cls)
+        self._report(place, f"{problem}; {remedy}{alternative}", None if is_likely_state else entry)
 
     def _parts(self, kind: Kind, value: Any, place: _Place) -> Iterator[tuple[Any, _Place]]:
-        for name, item in kind.attributes(value).items():
-            if not isinstance(name, str) or kind.is_transient(name):
-                continue
+        for name, item in _stored_attributes(kind, value).items():
             inner = place.inside(f".{name}", kind, name)
             if kind.hides_method(name):
                 problem = f"hides a method of {kind.cls.__name__}, or has a name that Python reserves"
-                self._report(inner, f"{problem}; rename it, or add {inner.transient()} to state_types")
+                _, advice = self._leave_out(inner, type(item))
+                self._report(inner, f"{problem}; rename it, or {advice}")
             else:
                 yield item, inner
         try:
@@ -194,10 +340,16 @@ class Survey:
                 yield item, place.inside(step)
 
 
-def _is_infrastructure(cls: type) -> bool:
-    """Return whether a class is from this library or the standard one, such as a thread or a logger."""
-    package = cls.__module__.partition(".")[0]
-    return package == "failover" or (package in sys.stdlib_module_names and package != "types")
+def _stored_attributes(kind: Kind, value: Any) -> dict[str, Any]:
+    attributes = kind.attributes(value)
+    return {
+        name: item for name, item in attributes.items() if isinstance(name, str) and not kind.is_transient(name)
+    }
+
+
+def _has_global_name(function: Any) -> bool:
+    is_bound = not isinstance(getattr(function, "__self__", None), types.ModuleType | None)
+    return "<" not in getattr(function, "__qualname__", "<") and not is_bound
 
 
 def _steps(kind: Kind, items: Sequence[Any]) -> list[str]:
