@@ -9,11 +9,15 @@ knows about rooms or the network. `write` and `read_untrusted` are the entry poi
     codecs.py         takes apart and rebuilds the built-in containers
     foreign.py        codecs for the standard library's and pygame's values
     arrays.py         codecs for NumPy
+    libraries.py      recognizes the objects of pygame, pyglet, pymunk and other libraries
     kinds.py          how the instances of one class are stored
+    handles.py        stores loggers and locks
     catalog.py        the classes and constants that a game has listed
     forms.py          checks stored names against the catalog
     outside.py        notices changes to constants, globals and class attributes
     problems.py       lists everything in a state that cannot be stored, with remedies
+    suggestions.py    writes those remedies as source code
+    audit.py          checks in tests what adapters and transients hide
     writer.py         encodes a state
     deadline.py       limits the time for loading
     graph.py          the objects under construction, and limits on their nesting
