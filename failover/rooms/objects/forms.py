@@ -12,6 +12,7 @@ from failover.rooms.objects import classes
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.encoding import FormName, decode_form_untrusted
+from failover.rooms.objects.handles import HANDLES_BY_NAME
 from failover.rooms.objects.kinds import Kind
 from failover.rooms.values.shapes import Mismatch
 
@@ -65,6 +66,9 @@ class Form:
 def resolve_untrusted(catalog: Catalog, data: bytes) -> Form | Constant:
     """Return the meaning of an encoded `FormName`. Raises Mismatch."""
     stored = decode_form_untrusted(data)
+    handle = HANDLES_BY_NAME.get(stored.name)
+    if handle is not None and stored == FormName(handle.name, codec=handle.codec_name):
+        return Form(handle, handle.codec, (), is_verbatim=True)
     named = catalog.find_untrusted(stored.name)
     if stored.is_constant:
         return Constant(named)

@@ -43,6 +43,8 @@ class Loaded(NamedTuple):
     numbering: Numbering
     unfinished: list[tuple[Any, Form]]
     """The objects that have attributes to rebuild, or that lack new ones."""
+    objects: list[Any]
+    """The object of each row, in the order of `Written.objects`."""
 
 
 def read_untrusted(
@@ -101,7 +103,7 @@ class _Reader:
         assembly.run()
         numbers = {id(objects[row]): number for number, row in self._shared_rows.items()}
         unfinished = [(objects[row], form) for row, form in self._unfinished]
-        loaded = Loaded(objects[0] if objects else root, Numbering(codes, numbers), unfinished)
+        loaded = Loaded(objects[0] if objects else root, Numbering(codes, numbers), unfinished, objects)
         if finish is not None and unfinished:
             finish(loaded)
             self._deadline.restart()

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.encoding import ATOMS, LINK, OBJECTS_MAX, Numbering, Tables, encode_tables
+from failover.rooms.objects.handles import HANDLES
 from failover.rooms.objects.outside import Constants
 from failover.rooms.values.shapes import DEPTH_MAX, Mismatch
 
@@ -103,7 +104,7 @@ class _RowWriter:
                 rows.append(last_code)
                 rows += value.__dict__.values()
                 continue
-            kind = kinds[type(value)]
+            kind = kinds.get(type(value)) or HANDLES[type(value)]
             form, attributes = kind.split(value)
             rows.append(codes[form])
             rows += attributes

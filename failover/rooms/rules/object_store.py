@@ -13,6 +13,7 @@ from failover import UsageError
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
 from failover.rooms.objects.assembly import summarize
+from failover.rooms.objects.audit import Audit
 from failover.rooms.objects.catalog import Catalog, is_entry
 from failover.rooms.objects.declarations import Transient
 from failover.rooms.objects.encoding import Numbering, is_object_graph
@@ -80,6 +81,7 @@ class ObjectStore:
         self._catalog = Catalog([*entries, root] if is_checkable else entries)
         self._constants = Constants(self._catalog)
         self._globals = mutable_globals(self._catalog)
+        self._audit = Audit(self._catalog, game.__module__)
         self._annotated = annotated_store_for(game, annotation)
         self.converter = self._annotated.converter
         """Reads the rooms that the game saved before it had `state_types`."""
@@ -110,9 +112,9 @@ class ObjectStore:
     def create(self, setup: Callable[[], object]) -> bytes:
         """Encode a new state. The host continues with a copy, because `setup` may have used global lists."""
         with self._watching_globals():
-            data = self._write(setup(), Numbering()).data
-        self._keep(data)
-        return data
+            written = self._write(setup(), Numbering())
+        self._keep(written.data, written)
+        return written.data
 
     def edit(self, room: RoomState, change: Callable[[Any], T]) -> tuple[bytes, T]:
         """Change the working objects. If anything fails, they are discarded, which undoes the change."""
@@ -126,7 +128,7 @@ class ObjectStore:
             raise
         data = room.game if written.data == room.game else written.data  # the caller may keep the old room
         if self._is_strict or not written.objects.keys().isdisjoint(self._globals.keys()):
-            self._keep(data)
+            self._keep(data, written)
             return data, result
         if data != working.data and (written.is_delicate or len(written.objects) >= TRIAL_OBJECTS_MIN):
             self._read(data, TRIAL_TIME_SHARE)
@@ -179,9 +181,11 @@ class ObjectStore:
         if before is not None:
             check_globals(self._catalog, before)
 
-    def _keep(self, data: bytes) -> None:
+    def _keep(self, data: bytes, written: Written | None = None) -> None:
         """Continue with objects that are loaded from `data`."""
         loaded = self._read(data, TRIAL_TIME_SHARE)
+        if self._is_strict and written is not None:
+            self._audit.check(written.objects, loaded.objects)
         self._working = {id(data): _Working(data, loaded.state, loaded.numbering)}
 
     def _reload(self, room: RoomState) -> _Working:
@@ -197,10 +201,7 @@ class ObjectStore:
             if not survey.problems:
                 problem = error.problem if isinstance(error, Mismatch) else f"cannot be stored: {describe(error)}"
                 raise Mismatch(problem, "state") from None
-        summary = ""
-        if len(survey.problems) > 1 and survey.entries:
-            summary = f"The suggested entries for {self._game.__name__}.state_types: {', '.join(survey.entries)}"
-        raise combined("state", survey.problems, summary)
+        raise combined("state", survey.problems, survey.summary(self._game.__name__))
 
     def _read(self, data: bytes, time_share: float = 1.0) -> Loaded:
         loaded = read_untrusted(self._catalog, data, time_share, self._finish)
