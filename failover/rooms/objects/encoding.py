@@ -137,6 +137,16 @@ def decode_tables_untrusted(data: bytes) -> Tables:
     return Tables(forms, links, values)
 
 
+def forms_in_untrusted(data: bytes) -> set[bytes]:
+    """Return the encoded `FormName`s that a state uses, without decoding its rows. Raises Mismatch."""
+    match _decode_array(data, int, bytes, type(LINK)):
+        case [_, _, bytes(form_data), *_]:
+            forms = _decode_array(form_data, bytes, type(None))
+            if len(forms) <= FORMS_MAX:
+                return set(forms) - {None}
+    raise malformed("its forms are invalid")
+
+
 def decode_form_untrusted(data: bytes) -> FormName:
     """Reverse `FormName.encode`. Raises Mismatch."""
     if len(data) <= FORM_SIZE_MAX:
