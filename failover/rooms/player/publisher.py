@@ -6,11 +6,11 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from failover.logs import player_logger
+from failover.rooms.player.fit import FitCheck
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.pacing import Pacer
 from failover.rooms.protocol.commands import TICK_S
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.rules.migration import check_readable
 from failover.rooms.rules.schema import Schema
 
 log = player_logger()
@@ -35,6 +35,7 @@ class Publisher:
         self._clock = clock
         self.latest: Published | None = None
         """None until the player has entered the room. It keeps its value while the member is reopened."""
+        self._fit = FitCheck(schema)
         self._pacer = Pacer()
         self._held: tuple[Published, float] | None = None
         """The state before `latest` in a game loop, and the local time until which frames should show it."""
@@ -53,8 +54,7 @@ class Publisher:
         previous = self.latest
         if previous is not None and previous.room is room:
             return
-        if previous is None or _rules_of(previous.room) != _rules_of(room):
-            check_readable(self._schema, room)
+        self._fit.check(room)
         had_events = previous is not None and previous.room.event_count > 0
         if room.is_legacy and room.event_count and not had_events:
             log.warning("ctx.emit has no effect until every player has opened this room with the newer library")
@@ -72,7 +72,3 @@ class Publisher:
         assert latest is not None
         elapsed_s = min(self._clock() - latest.arrived_at, 1.5 * TICK_S)
         return latest.room.clock.read(latest.room.time + elapsed_s)
-
-
-def _rules_of(room: RoomState) -> object:
-    return room.version, room.shape, room.lobby_shape

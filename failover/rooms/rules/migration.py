@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
@@ -10,7 +11,14 @@ from typing import Any, NamedTuple
 from failover import WrongVersion
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
-from failover.rooms.objects.encoding import Unreadable
+from failover.rooms.objects.encoding import (
+    FormName,
+    Unreadable,
+    decode_form_untrusted,
+    forms_in_untrusted,
+    is_object_graph,
+)
+from failover.rooms.objects.libraries import pygame_conflict
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.annotated_store import OnDrop
 from failover.rooms.rules.saved_calls import SavedCalls
@@ -79,8 +87,11 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
     calls = _calls(schema, room)
     is_current = (room.version, room.shape, room.types) == (game.version, schema.state.shape, calls.new_types())
     if is_current and all(part.is_current for part in parts):
+        if any(form.codec == "adapter" for form in _forms(room.game)):
+            # The shape does not cover an adapter's code, and a host that cannot load would reject every move.
+            load_for_player(schema, room)
         return room
-    check_readable(schema, room, allows_older=True)
+    check_readable(schema, room, allows_older=room.version < game.version)
     updated = calls.converted()
     updated = replace(updated, version=game.version, shape=schema.state.shape, revision=room.revision + 1)
     dropped: list[str] = []
@@ -110,6 +121,7 @@ def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = Fals
 
     Args:
         allows_older: Whether the state may be from an older version, because it is about to be migrated.
+            The error then advises the game's author. Otherwise, it advises a player in a running room.
     """
     version = schema.game.version
     versions = f"The room uses version {room.version} of the game, but this computer has version {version}."
@@ -117,19 +129,61 @@ def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = Fals
         raise WrongVersion(f"{versions} Update the game.")
     if 0 < room.version < version and not allows_older:
         raise WrongVersion(f"{versions} The other players must update the game.")
-    for part in _parts(schema, room):
-        if not part.is_current and not _needs_migrate(schema, room, part):
-            try:
-                part.load(room)
-            except Mismatch as error:
-                raise _misfit(schema, room, part, error) from None
+    check_contents(schema, room, allows_older=allows_older)
     try:
         _calls(schema, room).check()
     except Mismatch as error:
+        if not allows_older:
+            raise _differs_from_host(error) from None
         raise WrongVersion(
             f"A running timer does not fit version {version} of the game: {error}. Keep the earlier type of that "
             "parameter, or open the room once with the rules that it was played with. The saved game is unchanged."
         ) from None
+
+
+def check_contents(schema: Schema, room: RoomState, *, allows_older: bool = False) -> None:
+    """Check only the state and the lobby, which are what a player reads. See `check_readable`."""
+    for part in _parts(schema, room):
+        if not part.is_current and not _needs_migrate(schema, room, part):
+            _check_pygame(part.data)
+            try:
+                part.load(room)
+            except Mismatch as error:
+                if not allows_older:
+                    raise _differs_from_host(error) from None
+                raise _misfit(schema, room, part, error) from None
+
+
+def load_for_player(schema: Schema, room: RoomState) -> Any:
+    """Return a copy of a running room's state. Raises WrongVersion if this computer cannot load it."""
+    try:
+        return schema.load(room)
+    except Mismatch as error:
+        raise _differs_from_host(error) from error
+
+
+def _forms(data: bytes) -> list[FormName]:
+    if is_object_graph(data):
+        with suppress(Mismatch):  # loading reports this
+            return [decode_form_untrusted(each) for each in forms_in_untrusted(data)]
+    return []
+
+
+def _check_pygame(data: bytes) -> None:
+    if conflict := pygame_conflict(_forms(data)):
+        needed, installed = conflict
+        raise WrongVersion(
+            f"The room uses {needed}, but this computer has {installed}, whose objects differ. Every player needs "
+            f"the same one: run `pip uninstall {installed}`, and then `pip install {needed}`."
+        )
+
+
+def _differs_from_host(error: Mismatch) -> WrongVersion:
+    problem = str(error).partition("; ")[0]  # the rest tells the author how to convert a saved room
+    return WrongVersion(
+        f"This computer's copy of the game does not fit the room: {problem}. Install the same release of the game "
+        "and its libraries as the other players, and join again."
+    )
 
 
 def _calls(schema: Schema, room: RoomState) -> SavedCalls:
@@ -144,8 +198,11 @@ def _needs_migrate(schema: Schema, room: RoomState, part: _Part) -> bool:
 def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> WrongVersion:
     version = schema.game.version
     method = schema.qualified(part.migrate)
+    ending = "The saved game is unchanged."
+    if room.version == version:  # a player who joins again also opens a saved room
+        ending = f"If you have not edited the game, install the release that the other players have. {ending}"
     if isinstance(problem, Unreadable):
-        return WrongVersion(f"The room does not fit the game's classes: {problem}. The saved game is unchanged.")
+        return WrongVersion(f"The room does not fit the game's classes: {problem}. {ending}")
     if _needs_migrate(schema, room, part):
         remedy = f"Correct {method}."
     elif room.is_legacy:
@@ -156,5 +213,5 @@ def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> Wr
         remedy = f"Set version = {version + 1} and define {method} to convert it."
     return WrongVersion(
         f"The room's {part.name}, from version {room.version or version} of the game, does not fit version "
-        f"{version}: {problem}. {remedy} The saved game is unchanged."
+        f"{version}: {problem}. {remedy} {ending}"
     )
