@@ -22,6 +22,7 @@ from failover.rooms.game import Player
 from failover.rooms.player.transitions import events_between
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
+from failover.rooms.rules.migration import load_for_player
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch
 
@@ -45,7 +46,7 @@ class Frame:
         if not self.room.match:
             return None
         game = self.schema.game
-        state = self.schema.load(self.room)
+        state = load_for_player(self.schema, self.room)
         if self.me is None or self.me.is_spectator:
             return game.spectator_view(state)
         return game.view(state, self.me)
