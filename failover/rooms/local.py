@@ -10,6 +10,8 @@ from failover.rooms.events import RoomEvent
 from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, RoomRandom, State
 from failover.rooms.host.referee import Referee
 from failover.rooms.host.ticker import Ticker
+from failover.rooms.objects.clocks import show_clock
+from failover.rooms.objects.variables import WholeState
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import parse_answer_untrusted
@@ -42,7 +44,7 @@ class LocalRoom(Generic[State]):
         if not (game.min_players if start else 0) <= len(players) <= game.max_players:
             counts = " to ".join(map(str, sorted({game.min_players, game.max_players})))
             raise UsageError(f"the game needs {counts} players, got {len(players)}")
-        self._edited: State | None = None
+        self._edited: WholeState | None = None
         """The object that `state` last returned, whose changes are stored before the next call."""
         self._edited_lobby: Any = None
         self._bugs: list[BaseException] = []
@@ -71,8 +73,9 @@ class LocalRoom(Generic[State]):
         if not self._room.match:
             raise UsageError("there is no state before the first match; call start() first")
         if self._edited is None:
-            self._edited = self._schema.load(self._room)
-        return cast(State, self._edited)
+            self._edited = self._schema.load_whole(self._room)
+        show_clock(self._schema.clocked, self._room_time)
+        return cast(State, self._edited.state)
 
     @property
     def lobby(self) -> Any:
@@ -124,6 +127,7 @@ class LocalRoom(Generic[State]):
     def view(self, seat: int | str | None) -> Any:
         """Return what the player in `seat` sees, or what a spectator sees if `seat` is None."""
         self._store_edits()
+        show_clock(self._schema.clocked, self._room_time)
         return self._frame(None if seat is None else self._find(seat)).view
 
     def poll(self, seat: int | str) -> list[RoomEvent]:
@@ -142,9 +146,7 @@ class LocalRoom(Generic[State]):
     ) -> float | None:
         """Return the seconds until a timer fires, or None if it is not running."""
         timer = self._schema.find("timer", method)
-        return self._room.time_left(
-            timer.name, timer.encode_arguments(args, kwargs), self._room.clock.read(self._time)
-        )
+        return self._room.time_left(timer.name, timer.encode_arguments(args, kwargs), self._room_time())
 
     def publish(self, seat: int | str, value: object) -> None:
         """Set the live value of the player in `seat`, which the rules see in `ctx.live`."""
@@ -224,6 +226,9 @@ class LocalRoom(Generic[State]):
         """Make the player in `seat` leave for good."""
         del self._members[self._find(seat).id]
         self._apply_members()
+
+    def _room_time(self) -> float:
+        return self._room.clock.read(self._time)
 
     def _advance_to(self, time: float) -> None:
         self._time = time

@@ -25,6 +25,7 @@ from failover.rooms.game import (
     Result,
     has_guests,
 )
+from failover.rooms.objects.clocks import show_clock
 from failover.rooms.player import kicking
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.player.link import Link, MemberTask
@@ -86,6 +87,8 @@ class Room(Generic[View, Lobby, Live]):
     @property
     def view(self) -> View | None:
         """What `Game.view` returns for this player, or None until the first match starts."""
+        if self._frame.room.match:
+            show_clock(self._schema.clocked, self._link.publisher.room_time)
         view: View | None = self._frame.view
         return view
 

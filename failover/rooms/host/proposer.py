@@ -284,7 +284,8 @@ class Proposer:
 
     def _time_entry_deadline(self) -> float:
         """Return when the log needs another entry only to record the time; see `TICK_S`."""
-        is_waiting = self._room.timers or self._ticker.watches_time
+        has_clocked_model = self._schema.clocked and self._room.phase == "playing"
+        is_waiting = self._room.timers or self._ticker.watches_time or has_clocked_model
         if not is_waiting or self._room.clock.is_stopped:
             return math.inf
         return self._room.time + TICK_S

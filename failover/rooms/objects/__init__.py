@@ -3,7 +3,7 @@
 Stored bytes come from other players, so they only select from a `Catalog` that local code has built. Nothing here
 knows about rooms or the network. `write` and `read_untrusted` are the entry points.
 
-    declarations.py   adapter and transient, which authors put in `state_types`
+    declarations.py   adapter, transient, stored and room_clock, which authors put in `state_types`
     encoding.py       the stored format, and its limits
     classes.py        inspects Python classes
     codecs.py         takes apart and rebuilds the built-in containers
@@ -12,9 +12,19 @@ knows about rooms or the network. `write` and `read_untrusted` are the entry poi
     libraries.py      recognizes the objects of pygame, pyglet, pymunk and other libraries
     kinds.py          how the instances of one class are stored
     handles.py        stores loggers and locks
+    modules.py        finds the game's modules, listed or not
+    notices.py        warns the game's author
+    clocks.py         gives a module the room's clock
     catalog.py        the classes and constants that a game has listed
+    snapshots.py      copies and compares objects outside the state
+    fingerprints.py   hashes the contents of constants
+    tables.py         follows the entries of a list through an edit
+    identities.py     records which constants a state's names stand for, and finds them again
     forms.py          checks stored names against the catalog
-    outside.py        notices changes to constants, globals and class attributes
+    constants.py      notices and undoes the rules' changes to constants
+    outside.py        notices changes to globals and class attributes
+    sharing.py        notices global objects and shared memory in a state
+    variables.py      makes globals and class attributes a part of the state
     problems.py       lists everything in a state that cannot be stored, with remedies
     suggestions.py    writes those remedies as source code
     audit.py          checks in tests what adapters and transients hide

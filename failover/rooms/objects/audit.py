@@ -16,15 +16,13 @@ from functools import cached_property
 from itertools import islice
 from typing import Any
 
-from failover.logs import player_logger
 from failover.rooms.objects import classes, libraries
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.encoding import ATOMS
 from failover.rooms.objects.kinds import Kind
+from failover.rooms.objects.notices import Notices
 from failover.rooms.objects.suggestions import Suggester
 from failover.rooms.values.shapes import Mismatch
-
-log = player_logger()
 
 _VALUES_MAX = 1_000
 """How much is inspected behind each adapted object or transient attribute."""
@@ -38,12 +36,12 @@ _Copies = dict[int, Any]
 class Audit:
     """Warns once about each cause. `home` is the name of the module that defines the game."""
 
-    def __init__(self, catalog: Catalog, home: str) -> None:
+    def __init__(self, catalog: Catalog, home: str, notices: Notices) -> None:
         self._catalog = catalog
         self._suggest = Suggester(home)
         self._hiding = {cls: kind for cls, kind in catalog.kinds.items() if _is_adapted(kind) or kind.transients}
         self._views: dict[type, Kind] = {}
-        self._warned: set[str] = set()
+        self._warn = notices.warn
 
     def check(self, written: dict[int, Any], reloaded: Sequence[Any]) -> None:
         """Compare the objects of a state with their copies, both in the order of their rows. Raises Mismatch."""
@@ -59,13 +57,7 @@ class Audit:
             if "pyglet" in sys.modules or "pymunk" in sys.modules:
                 self._check_libraries(kind, value, copy, stored)
             if _is_adapted(kind):
-                with suppress(Exception):  # an object that resists inspection must not fail a test
-                    self._check_adapter(value, copy, copies)
-
-    def _warn(self, message: str) -> None:
-        if message not in self._warned:
-            self._warned.add(message)
-            log.warning("%s", message)
+                self._check_adapter(value, copy, copies)
 
     def _check_libraries(self, kind: Kind, value: Any, copy: Any, stored: set[int]) -> None:
         owner = kind.cls.__name__
@@ -109,14 +101,18 @@ class Audit:
         return found
 
     def _check_adapter(self, value: Any, copy: Any, copies: _Copies) -> None:
-        for name, old, new in self._attribute_pairs(value, copy):
-            if self._differs(old, new, copies):
-                view = self._view(type(value))
-                self._warn(
-                    f"the adapter for {view.name} does not restore {view.name}.{name}, so a test loses it after "
-                    "every call, and a room after a rejected move or a host migration; store it in dump and load, "
-                    f"or if it is not state, add {self._suggest.transient(view, name).text} to state_types"
-                )
+        lost = []
+        with suppress(Exception):  # an object that resists inspection must not fail a test
+            for name, old, new in self._attribute_pairs(value, copy):
+                if self._differs(old, new, copies):
+                    lost.append(name)
+        for name in lost:
+            view = self._view(type(value))
+            self._warn(
+                f"the adapter for {view.name} does not restore {view.name}.{name}, so a test loses it after "
+                "every call, and a room after a rejected move or a host migration; store it in dump and load, "
+                f"or if it is not state, add {self._suggest.transient(view, name).text} to state_types"
+            )
 
     def _differs(self, original: Any, copy: Any, copies: _Copies) -> bool:
         """Return whether two values certainly differ."""

@@ -6,7 +6,6 @@ import collections
 import enum
 import hashlib
 import inspect
-import sys
 import types
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -18,10 +17,11 @@ from failover.rooms.game import Game
 from failover.rooms.objects import classes
 from failover.rooms.objects.arrays import numpy_codecs
 from failover.rooms.objects.codecs import CONTAINERS, Codec, value_codec
-from failover.rooms.objects.declarations import Transient, TypeAdapter
+from failover.rooms.objects.declarations import Declaration, RoomClock, Stored, Transient, TypeAdapter
 from failover.rooms.objects.encoding import ATOMS, FormName
 from failover.rooms.objects.foreign import foreign_codecs
 from failover.rooms.objects.kinds import Kind, codec_for
+from failover.rooms.objects.modules import with_submodules
 from failover.rooms.values.conversion import Converter
 from failover.rooms.values.shapes import Mismatch
 
@@ -31,7 +31,7 @@ _SIMPLE_TUPLE_MAX = 16
 
 def is_entry(value: object) -> bool:
     """Return whether a value belongs in `state_types`. A dict of names does too, but never on its own."""
-    return isinstance(value, types.ModuleType | type | TypeAdapter | Transient) or inspect.isroutine(value)
+    return isinstance(value, types.ModuleType | type | Declaration) or inspect.isroutine(value)
 
 
 class Catalog:
@@ -40,6 +40,11 @@ class Catalog:
     def __init__(self, entries: Iterable[object]) -> None:
         self.codecs = {each.cls: each for each in (*CONTAINERS, *foreign_codecs(), *numpy_codecs())}
         self.transients: list[Transient] = []
+        self.stored: list[Stored] = []
+        self.clocked: list[types.ModuleType] = []
+        """The modules that use the room's clock."""
+        self.tables: dict[str, Sequence[Any]] = {}
+        """The entries of each listed list or tuple, by its stored name."""
         self.namespaces: dict[Any, str] = {}
         """The listed modules and classes, each with the prefix for the stored names of its attributes."""
         self.kinds: dict[type, Kind] = {}
@@ -49,7 +54,7 @@ class Catalog:
         self.named: dict[str, Any] = {}
         """The classes and constants by stored name. An object can have several names."""
         self._names: dict[int, str] = {}
-        self._namesakes: dict[str, list[str]] = {}
+        self.namesakes: dict[str, list[str]] = {}
         """The stored names that differ only in their modules."""
 
         built_in = {codec.cls: codec.name for codec in self.codecs.values()}
@@ -64,6 +69,8 @@ class Catalog:
                     self.kinds[cls] = self.new_kind(cls)
         for namespace, prefix in self.namespaces.items():
             self._add_constants(namespace, prefix)
+        for declared in self.stored:
+            self._remove_constants(declared)
 
         known = {*self.kinds, *map(type, self.named.values())}
         self._simple_keys = ATOMS | {cls for cls in known if _compares_like(cls, object, enum.Enum, int, str)}
@@ -75,6 +82,10 @@ class Catalog:
         """Return how a class is stored, or would be if it were listed. Raises Mismatch if it cannot be."""
         name = self._names.get(id(cls)) or classes.stored_name(cls)
         return Kind(cls, name, codec_for(cls, self.codecs), self.transients)
+
+    def first_name(self, constant: object) -> str:
+        """Return the name under which a constant is stored."""
+        return self._names[id(constant)]
 
     def name_of(self, constant: object) -> str:
         """Return the name of a constant, for a message."""
@@ -88,8 +99,8 @@ class Catalog:
         if name in self.named:
             return self.named[name]
         module, _, short_name = name.partition(":")
-        candidates = self._namesakes.get(short_name, [])
-        scores = {each: _common_suffix(module, each.partition(":")[0]) for each in candidates}
+        candidates = self.namesakes.get(short_name, [])
+        scores = {each: common_suffix(module, each.partition(":")[0]) for each in candidates}
         best = [self.named[each] for each in candidates if scores[each] == max(scores.values())]
         if len(set(map(id, best))) == 1:
             return best[0]
@@ -132,7 +143,7 @@ class Catalog:
 
     def _add(self, entry: object) -> None:
         if isinstance(entry, types.ModuleType):
-            for module in _with_submodules(entry):
+            for module in with_submodules(entry):
                 self._add_module(module)
         elif isinstance(entry, type):
             self._add_class(entry)
@@ -142,6 +153,10 @@ class Catalog:
             self.codecs[entry.cls] = _adapter_codec(entry)
         elif isinstance(entry, Transient):
             self.transients.append(entry)
+        elif isinstance(entry, Stored):
+            self.stored.append(entry)
+        elif isinstance(entry, RoomClock):
+            self.clocked.append(entry.module)
         elif inspect.isroutine(entry):
             function = getattr(entry, "__func__", entry)
             self._register_unique(classes.stored_name(function), function)
@@ -149,8 +164,8 @@ class Catalog:
             self._add_names(entry)
         else:
             raise UsageError(
-                "state_types can list modules, classes, functions, adapter(...), transient(...) and dicts of "
-                f'names such as {{"CARDS": model.CARDS}}, got {entry!r:.80}'
+                "state_types can list modules, classes, functions, adapter(...), transient(...), stored(...), "
+                f'room_clock(...) and dicts of names such as {{"CARDS": model.CARDS}}, got {entry!r:.80}'
             )
 
     def _add_module(self, module: types.ModuleType) -> None:
@@ -191,6 +206,8 @@ class Catalog:
                 self._add_table(stored, value)
 
     def _add_table(self, name: str, table: Sequence[object] | dict[object, object]) -> None:
+        if not isinstance(table, dict):
+            self.tables[name] = tuple(table)
         for key, item in table.items() if isinstance(table, dict) else enumerate(table):
             label = key.name if isinstance(key, enum.Enum) else repr(key)
             if " at 0x" in label:
@@ -213,6 +230,14 @@ class Catalog:
             if cls is object or is_constant or is_alias:
                 self._register(prefix + name, value)
 
+    def _remove_constants(self, declared: Stored) -> None:
+        """Let a stored variable such as `WORLD` change, unless it is only an alias of a constant."""
+        for name in filter(str.isupper, declared.names):
+            value = vars(declared.owner).get(name)
+            names = [each for each, constant in self.named.items() if constant is value]
+            if type(value) in self.kinds and all(each.endswith((f":{name}", f".{name}")) for each in names):
+                self.constants.pop(id(value), None)
+
     def _register_unique(self, name: str, value: object) -> None:
         if self.named.get(name, value) is not value:
             raise UsageError(
@@ -226,18 +251,12 @@ class Catalog:
         if name not in self.named:
             self.named[name] = value
             if short_name := name.partition(":")[2]:
-                self._namesakes.setdefault(short_name, []).append(name)
+                self.namesakes.setdefault(short_name, []).append(name)
         elif ":" in name and self.named[name] is not value:  # only NumPy's equivalent types share a name
             return
         if id(value) not in self._names:
             self._names[id(value)] = name
             self.constants[id(value)] = FormName(name, is_constant=True).encode()
-
-
-def _with_submodules(module: types.ModuleType) -> list[types.ModuleType]:
-    imported = sys.modules.copy()
-    names = sorted(name for name in imported if name.startswith(f"{module.__name__}."))
-    return [module, *(imported[name] for name in names if getattr(imported[name], "__name__", None) == name)]
 
 
 def _adapter_codec(entry: TypeAdapter) -> Codec:
@@ -276,6 +295,7 @@ def _non_tuples(items: Sequence[Any]) -> set[type]:
     return set(map(type, items)) - {tuple}  # Python frees nested tuples safely
 
 
-def _common_suffix(module: str, other: str) -> int:
+def common_suffix(module: str, other: str) -> int:
+    """Return how many of their last components two dotted names share."""
     pairs = zip(reversed(module.split(".")), reversed(other.split(".")), strict=False)
     return len(list(takewhile(lambda pair: pair[0] == pair[1], pairs)))

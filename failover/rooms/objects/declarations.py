@@ -30,6 +30,24 @@ class Transient:
     rebuild: Callable[[Any], object] | None
 
 
+@dataclass(frozen=True)
+class Stored:
+    """The result of `stored`."""
+
+    owner: type | ModuleType
+    names: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class RoomClock:
+    """The result of `room_clock`."""
+
+    module: ModuleType
+
+
+Declaration = TypeAdapter | Transient | Stored | RoomClock
+
+
 def adapter(cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any], T]) -> object:
     """Return an entry for `Game.state_types` that stores the instances of a class in another form.
 
@@ -66,3 +84,32 @@ def transient(
     if rebuild is not None and not (callable(rebuild) and isinstance(owner, type)):
         raise UsageError(f"rebuild must be a function that receives an instance of a class, got {rebuild!r}")
     return Transient(owner, name, rebuild)
+
+
+def stored(owner: type | ModuleType, /, *names: str) -> object:
+    """Return an entry for `Game.state_types` that adds class attributes or global variables to the state.
+
+    For example: `stored(Bullet, "count")`. Each match starts with a copy of their values. They have the match's
+    values only while the rules, `view` or `actions` run, so return from `view` what the drawing code needs.
+
+    Args:
+        owner: The class or the module.
+        names: The variables. The default is all that hold data, and are neither uppercase nor transient.
+    """
+    if not isinstance(owner, type | ModuleType) or not all(isinstance(each, str) for each in names):
+        raise UsageError(
+            f'stored takes a class or a module, and names, as in stored(Bullet, "count"), got {(owner, *names)!r}'
+        )
+    return Stored(owner, names)
+
+
+def room_clock(module: ModuleType, /) -> object:
+    """Return an entry for `Game.state_types` that gives a module or a package the room's clock.
+
+    In that module, `time.time`, `time.monotonic`, `time.perf_counter`, `datetime.now` and
+    `pygame.time.get_ticks` then follow `ctx.time`. Outside the rules, they follow the clock of the room whose
+    view the program last read, so drawing code can show a countdown.
+    """
+    if not isinstance(module, ModuleType) or module.__name__ in ("time", "datetime", "pygame", "pygame.time"):
+        raise UsageError(f"room_clock takes the module of your game that reads the time, got {module!r}")
+    return RoomClock(module)

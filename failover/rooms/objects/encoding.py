@@ -11,6 +11,8 @@ A row consists of its form's code and its attributes. If the class is or extends
 type, the number of items and the items follow. A value in a row is an atom, or `undefined` for an object. The
 first link to an object claims the next unclaimed row.
 
+In format 1, the root is the state. In format 2, it is a list of the state and a dict of the `stored` variables.
+
 Nothing is nested, so neither side recurses, however deep the graph is. The writer keeps the codes and numbers of
 the previous state, so a small change leaves the other bytes as they were.
 """
@@ -40,7 +42,7 @@ ATOMS = frozenset((*shapes.ATOMS, str))
 """The types whose values are stored in place, and have no identity."""
 LINK: Any = cbor2.undefined
 
-_FORMAT = 1
+_FORMAT_MAX = 2
 _LARGE = cbor2.CBORSimpleValue(0)
 _MAY_BE_LARGE = re.compile(rb"[\xc2\xc3][\x49-\x5b]")  # CBOR's tag for a big integer, and the start of its bytes
 
@@ -80,6 +82,7 @@ class Tables(NamedTuple):
     forms: Sequence[bytes | None]
     links: Sequence[int]
     values: list[Any]
+    has_variables: bool = False
 
 
 @dataclass
@@ -107,7 +110,8 @@ def encode_tables(tables: Tables) -> bytes:
     values = encode(tables.values)
     if _MAY_BE_LARGE.search(values) and (integers := _take_large_integers(tables.values)):
         values = encode(tables.values)
-    data = encode([LINK, _FORMAT, encode(tables.forms), encode(tables.links), encode(integers), values])
+    version = 2 if tables.has_variables else 1
+    data = encode([LINK, version, encode(tables.forms), encode(tables.links), encode(integers), values])
     _check_size(data)
     if len(tables.forms) > FORMS_MAX:
         raise Mismatch(f"has more than {FORMS_MAX:,} different constants, classes and sets of attribute names")
@@ -120,9 +124,9 @@ def decode_tables_untrusted(data: bytes) -> Tables:
     if not is_object_graph(data):
         raise malformed("it has another format")
     match _decode_array(data, int, bytes, type(LINK)):
-        case [_, int(version), *_] if version > _FORMAT:
+        case [_, int(version), *_] if version > _FORMAT_MAX:
             raise Mismatch("was stored by a newer version of failover")
-        case [_, 1, bytes(form_data), bytes(link_data), bytes(integer_data), bytes(value_data)]:
+        case [_, (1 | 2) as version, bytes(form_data), bytes(link_data), bytes(integer_data), bytes(value_data)]:
             forms = _decode_array(form_data, bytes, type(None))
             links = _decode_array(link_data, int)
             integers = _decode_array(integer_data, bytes)
@@ -131,10 +135,10 @@ def decode_tables_untrusted(data: bytes) -> Tables:
     if len(forms) > FORMS_MAX:
         raise malformed("it has too many forms")
     if not integers:
-        return Tables(forms, links, list(_decode_array(value_data, *ATOMS, type(LINK))))
+        return Tables(forms, links, list(_decode_array(value_data, *ATOMS, type(LINK))), version == 2)
     values = list(_decode_array(value_data, *ATOMS, type(LINK), type(_LARGE)))
     _insert_large_integers(values, integers)
-    return Tables(forms, links, values)
+    return Tables(forms, links, values, version == 2)
 
 
 def forms_in_untrusted(data: bytes) -> set[bytes]:

@@ -13,6 +13,7 @@ from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.encoding import FormName, decode_form_untrusted
 from failover.rooms.objects.handles import HANDLES_BY_NAME
+from failover.rooms.objects.identities import Resolver
 from failover.rooms.objects.kinds import Kind
 from failover.rooms.values.shapes import Mismatch
 
@@ -63,15 +64,15 @@ class Form:
 
 
 @lru_cache(maxsize=1024)
-def resolve_untrusted(catalog: Catalog, data: bytes) -> Form | Constant:
+def resolve_untrusted(catalog: Catalog, data: bytes, resolver: Resolver | None = None) -> Form | Constant:
     """Return the meaning of an encoded `FormName`. Raises Mismatch."""
     stored = decode_form_untrusted(data)
     handle = HANDLES_BY_NAME.get(stored.name)
     if handle is not None and stored == FormName(handle.name, codec=handle.codec_name):
         return Form(handle, handle.codec, (), is_verbatim=True)
-    named = catalog.find_untrusted(stored.name)
     if stored.is_constant:
-        return Constant(named)
+        return Constant((resolver or catalog).find_untrusted(stored.name))
+    named = catalog.find_untrusted(stored.name)
     kind = catalog.kinds.get(named) if issubclass(type(named), type) else None
     if kind is None:
         raise Mismatch(f"holds an instance of {stored.name!r:.80}, which cannot be stored")

@@ -1,176 +1,193 @@
-"""Notices when the rules change something that the next host would not receive.
+"""Notices in tests when the rules change a global variable or a class attribute, which the next host lacks.
 
-A constant is stored by name, so a change to it would be lost, and every room checks the constants in its state.
-Globals and class attributes are not stored at all. Only tests check those, because there can be many.
+A change is an error if it is near the start of a variable of a listed module or class. Any other change is a
+warning, because failover 0.4.0 accepted it.
 """
 
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
-from functools import cached_property, lru_cache
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from types import MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from failover import UsageError
 from failover.rooms.objects import classes
 from failover.rooms.objects.catalog import Catalog
-from failover.rooms.objects.encoding import ATOMS, OBJECTS_MAX
-from failover.rooms.objects.kinds import Kind
-from failover.rooms.values.shapes import Mismatch
+from failover.rooms.objects.encoding import ATOMS
+from failover.rooms.objects.modules import GameModules, classes_in
+from failover.rooms.objects.notices import Notices
+from failover.rooms.objects.snapshots import START_VALUES, Snapshot, inspected_kind
+from failover.rooms.objects.suggestions import Suggester
 
-_GLOBAL_VALUES_MAX = 500
-"""How much of each global is compared. Large ones are normally lookup tables."""
-
-Fingerprint = list[object]
-Snapshot = dict[tuple[Any, str], Fingerprint]
-
-
-class _Contents(NamedTuple):
-    """A shallow copy of one object."""
-
-    value: Any
-    kind: Kind
-    attributes: dict[str, Any]
-    items: Sequence[Any]
+VALUES_MAX = 20_000
+_TEST_EDITS_MAX = 20
+"""A variable that has changed this often between calls belongs to the test, so only its start is compared."""
 
 
-class Constants:
-    """Remembers the contents that the game's constants had when its first room opened."""
-
-    def __init__(self, catalog: Catalog) -> None:
-        self._catalog = catalog
-        self._original: dict[int, list[_Contents]] = {}
-        self._fingerprints: dict[int, Fingerprint] = {}
-        self._used: dict[int, object] = {}
-        """The constants that have been in a state. The program may change the others, such as a `CAMERA`."""
-        for value in catalog.named.values():
-            contents = _walk(catalog, value, OBJECTS_MAX)
-            if contents and (contents[0].attributes or not isinstance(value, enum.Enum)):
-                self._original[id(value)] = contents
-                self._fingerprints[id(value)] = _fingerprint(catalog, contents)
-
-    def check(self, constant: object) -> None:
-        """Raise Mismatch if a constant in the state has changed."""
-        if id(constant) not in self._original:
-            return
-        self._used[id(constant)] = constant
-        if self._has_changed(constant):
-            raise Mismatch(
-                f"is the constant {self._catalog.name_of(constant)}, which is stored by name, but has changed; "
-                "put a copy of it in the state, or declare the changed attribute with transient(...)"
-            )
-
-    def restore(self) -> None:
-        """Undo what a failed call did to the constants in the state, which would fail every later call."""
-        for constant in filter(self._has_changed, list(self._used.values())):
-            for contents in self._original[id(constant)]:
-                with suppress(Exception):  # an immutable part needs no repair, and `check` reports any other
-                    _restore(contents)
-
-    def _has_changed(self, constant: object) -> bool:
-        contents = _walk(self._catalog, constant, OBJECTS_MAX)
-        return _fingerprint(self._catalog, contents) != self._fingerprints[id(constant)]
-
-
-def mutable_globals(catalog: Catalog) -> dict[int, object]:
-    """Return the objects in the listed modules and classes of which a state needs its own copies, by `id`."""
-    return {
-        id(each.value): each.value
-        for _, _, value in _variables(catalog)
-        for each in _walk(catalog, value, _GLOBAL_VALUES_MAX)
-        if each.kind.base not in (tuple, frozenset) and id(each.value) not in catalog.constants
-    }
-
-
-def snapshot_globals(catalog: Catalog) -> Snapshot:
-    """Return the contents of the variables in the listed modules and classes."""
-    snapshot = {}
-    for namespace, name, value in _variables(catalog):
-        contents = _walk(catalog, value, _GLOBAL_VALUES_MAX)
-        snapshot[namespace, name] = [_token(catalog, value), *_fingerprint(catalog, contents, _GLOBAL_VALUES_MAX)]
-    return snapshot
-
-
-def check_globals(catalog: Catalog, before: Snapshot) -> None:
-    """Raise UsageError if any of those variables has changed."""
-    problems = []
-    for (namespace, name), contents in snapshot_globals(catalog).items():
-        if before.get((namespace, name)) != contents:
-            owner = classes.source_name(namespace) if isinstance(namespace, type) else namespace.__name__
-            problems.append(
-                f"{owner}.{name} has changed, but is not part of the state, so the next host would not have it; "
-                f'keep it in the state, or if it is only a cache, add transient({owner}, "{name}") to state_types'
-            )
-    if problems:
-        raise UsageError("\n".join(problems))
-
-
-def _variables(catalog: Catalog) -> Iterator[tuple[Any, str, Any]]:
-    for namespace in catalog.namespaces:
-        if isinstance(namespace, enum.EnumType):
-            continue
-        owners = getattr(namespace, "__mro__", [namespace])
-        ignored = {each.name for each in catalog.transients if each.owner in owners}
-        for name, value in list(vars(namespace).items()):
-            is_data = type(value) in ATOMS or type(value) in catalog.kinds or issubclass(type(value), enum.Enum)
-            if is_data and not classes.is_dunder(name) and name not in ignored:
-                yield namespace, name, value
-
-
-def _walk(catalog: Catalog, root: object, limit: int) -> list[_Contents]:
-    """Copy the storable objects among the first `limit` values that are reachable from `root`."""
-    found: dict[int, _Contents] = {}
-    queue: list[Any] = [root]
-    for value in queue:
+def variables(catalog: Catalog, namespace: Any) -> dict[str, Any]:
+    """Return the variables of a module or a class that can hold state. Functions and transients cannot."""
+    if isinstance(namespace, enum.EnumType):
+        return {}
+    owners = namespace.__mro__ if isinstance(namespace, type) else [namespace]
+    ignored = {each.name for each in catalog.transients if each.owner in owners}
+    found = {}
+    for name, value in list(vars(namespace).items()):
         cls: type = type(value)
-        kind = _enum_kind(catalog, cls) if value is root and issubclass(cls, enum.Enum) else catalog.kinds.get(cls)
-        if kind is not None and id(value) not in found:
-            items: Sequence[Any] = ()
-            with suppress(Exception):  # a global need not be storable
-                items = kind.items(value)
-            contents = found[id(value)] = _Contents(value, kind, _lasting_attributes(kind, value), items)
-            queue += [*contents.attributes.values(), *items][: limit - len(queue)]
-    return list(found.values())
-
-
-@lru_cache
-def _enum_kind(catalog: Catalog, cls: type) -> Kind:
-    return Kind(cls, cls.__name__, None, catalog.transients)
-
-
-def _lasting_attributes(kind: Kind, value: Any) -> dict[str, Any]:
-    lasting = {}
-    for name, item in kind.attributes(value).items():
-        is_internal = isinstance(kind.cls, enum.EnumType) and name.startswith("_") and name.endswith("_")
-        is_cached = isinstance(classes.class_attribute(kind.cls, name), cached_property)
-        if not (is_internal or is_cached or kind.is_transient(name)):
-            lasting[name] = item
-    return lasting
-
-
-def _fingerprint(catalog: Catalog, objects: list[_Contents], limit: int | None = None) -> Fingerprint:
-    found: Fingerprint = []
-    for each in objects:
-        found.append((each.kind.name, len(each.attributes), len(each.items)))
-        found += [_token(catalog, part) for part in (*each.attributes.values(), *each.items[:limit])]
+        is_data = cls in ATOMS or issubclass(cls, enum.Enum) or inspected_kind(catalog, cls) is not None
+        if is_data and cls is not MethodType and not classes.is_dunder(name) and name not in ignored:
+            found[name] = value
     return found
 
 
-def _token(catalog: Catalog, value: Any) -> object:
-    """Return what identifies an atom or a constant. Any other object, such as an image, counts as None."""
-    if type(value) is float:
-        return value.hex()  # NaN differs from itself
-    return value if type(value) in ATOMS else catalog.constants.get(id(value))
+def namespaces_in(modules: dict[str, ModuleType]) -> list[Any]:
+    """Return some modules and their classes."""
+    return [each for module in modules.values() for each in (module, *classes_in(module))]
 
 
-def _restore(contents: _Contents) -> None:
-    value, kind, attributes, items = contents
-    for name in _lasting_attributes(kind, value).keys() - attributes.keys():
-        delattr(value, name)
-    for name in attributes.keys() - kind.tuple_fields:
-        kind.assign(value, name, attributes[name])
-    if kind.codec is not None and kind.codec.fill is not None:
-        kind.codec.fill(value, items)
-    elif kind.codec is not None and kind.codec.make is not None:
-        value[:] = kind.codec.make(kind.cls, items)  # a rectangle, a vector or an array
+def label_of(namespace: Any, name: str) -> str:
+    """Return the name of a variable, for a message."""
+    owner = classes.source_name(namespace) if isinstance(namespace, type) else namespace.__name__
+    return f"{owner}.{name}".removeprefix("__main__.")
+
+
+@dataclass
+class _Variable:
+    whole: Snapshot
+    start: Snapshot | None
+    """None if a change is never an error."""
+    edits: int = 0
+
+
+class _Change(NamedTuple):
+    namespace: Any
+    name: str
+    contents: Snapshot
+    is_error: bool
+
+
+class _Namespace:
+    """The last known contents of the variables of one module or class."""
+
+    def __init__(self, catalog: Catalog, namespace: Any, limit: int) -> None:
+        self._catalog = catalog
+        self._namespace = namespace
+        self._limit = limit
+        self._live = vars(namespace)
+        self._bindings: dict[str, Any] = {}
+        self._variables: dict[str, _Variable] = {}
+        self._mutable: list[Snapshot] = []
+
+    def update(self, *, reports: bool) -> list[_Change]:
+        """Take in the current contents. With `reports`, return what has changed since the last update."""
+        with suppress(Exception):  # a new value's `__eq__` can raise anything
+            if self._live == self._bindings and all(map(Snapshot.is_intact, self._mutable)):
+                return []
+        self._bindings = self._live.copy()
+        previous = self._variables
+        self._variables = {}
+        changes = []
+        for name, value in variables(self._catalog, self._namespace).items():
+            old = previous.get(name)
+            if old is not None and old.whole.root is value and old.whole.is_intact():
+                self._variables[name] = old
+                continue
+            new = self._variables[name] = self._copy(value, old.edits + 1 if old else 0)
+            if reports and (change := self._compare(name, old, new)):
+                changes.append(change)
+        self._mutable = [each.whole for each in self._variables.values() if each.whole.can_change]
+        return changes
+
+    def _copy(self, value: object, edits: int) -> _Variable:
+        catalog = self._catalog
+        limit = self._limit if edits < _TEST_EDITS_MAX else START_VALUES
+        is_storable = type(value) in ATOMS or type(value) in catalog.kinds or issubclass(type(value), enum.Enum)
+        start = None
+        if is_storable and self._namespace in catalog.namespaces:
+            start = Snapshot(catalog, value, START_VALUES)
+        return _Variable(Snapshot(catalog, value, limit, enters_unlisted=True), start, edits)
+
+    def _compare(self, name: str, old: _Variable | None, new: _Variable) -> _Change | None:
+        if new.start is not None and (old is None or old.start is None or old.start.changes(new.start)):
+            return _Change(self._namespace, name, new.whole, is_error=True)
+        is_comparable = new.edits != _TEST_EDITS_MAX
+        if old is None or (is_comparable and old.whole.changes(new.whole)):
+            return _Change(self._namespace, name, new.whole, is_error=False)
+        return None
+
+
+class GlobalsWatch:
+    """Compares the variables of a game's modules, and of the libraries that they import, around each call."""
+
+    def __init__(self, catalog: Catalog, game: type, notices: Notices) -> None:
+        self._catalog = catalog
+        self._game = game
+        self._notices = notices
+        self._namespaces: dict[Any, _Namespace] = {}
+        self._modules = GameModules(())
+        self._module_count = 0
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Surround a call. Raises UsageError or issues a warning if it changes a variable."""
+        self._add_new_modules()
+        for namespace in self._namespaces.values():
+            namespace.update(reports=False)
+        yield
+        changes = [change for each in self._namespaces.values() for change in each.update(reports=True)]
+        changes = [each for each in changes if each.is_error or self._is_state(each)]
+        messages = dict.fromkeys(map(self._explain, changes))
+        if any(each.is_error for each in changes):
+            raise UsageError("\n".join(messages))
+        for message in messages:
+            self._notices.warn(message)
+
+    def _add_new_modules(self) -> None:
+        if len(sys.modules) == self._module_count:
+            return
+        self._module_count = len(sys.modules)
+        modules = self._modules = GameModules([self._game, *self._catalog.namespaces])
+        limits = dict.fromkeys(namespaces_in(modules.libraries), START_VALUES)
+        limits |= dict.fromkeys([*self._catalog.namespaces, *namespaces_in(modules.own)], VALUES_MAX)
+        for namespace, limit in limits.items():
+            is_relevant = limit == VALUES_MAX or variables(self._catalog, namespace)
+            if namespace not in self._namespaces and is_relevant:
+                self._namespaces[namespace] = _Namespace(self._catalog, namespace, limit)
+
+    def _is_in_library(self, change: _Change) -> bool:
+        namespace = change.namespace
+        name = namespace.__module__ if isinstance(namespace, type) else namespace.__name__
+        return name in self._modules.libraries
+
+    def _is_state(self, change: _Change) -> bool:
+        """Return False for a source of random numbers, and for a library's caches and statistics."""
+        cls = type(change.contents.root)
+        if cls.__module__ == "random" or cls.__module__.startswith("numpy.random"):
+            return False
+        if self._is_in_library(change):
+            return any(each.kind.cls.__module__ in self._modules.own for each in change.contents.parts)
+        return True
+
+    def _explain(self, change: _Change) -> str:
+        suggest = Suggester(self._game.__module__)
+        owner = suggest.namespace(change.namespace).text
+        if self._is_in_library(change):
+            entry = suggest.stored(change.namespace)
+            return (
+                f"{owner} keeps objects of the game in its own variables, which are not part of the state, so the "
+                f"next host would not have them; add {entry.text} to state_types{entry.imports_note()}"
+            )
+        problem = (
+            f"{label_of(change.namespace, change.name)} has changed, but is not part of the state, so the next "
+            "host would not have it"
+        )
+        if change.namespace is self._game:  # the class cannot name itself in its own body
+            return f"{problem}; keep it in the state"
+        entry = suggest.stored(change.namespace, change.name)
+        return (
+            f"{problem}; add {entry.text} to state_types, or if it is only a cache, "
+            f'transient({owner}, "{change.name}"){entry.imports_note()}'
+        )

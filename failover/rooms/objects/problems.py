@@ -22,10 +22,10 @@ from typing import Any
 from failover.rooms.failures import describe
 from failover.rooms.objects import classes, libraries
 from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.encoding import ATOMS, INTEGER_BITS_MAX, OBJECTS_MAX, is_too_large
 from failover.rooms.objects.handles import HANDLES
 from failover.rooms.objects.kinds import Kind
-from failover.rooms.objects.outside import Constants
 from failover.rooms.objects.suggestions import Source, Suggester, is_stateless, public_name
 from failover.rooms.values.conversion import Converter
 from failover.rooms.values.shapes import Mismatch
@@ -53,9 +53,10 @@ class Survey:
 
     Args:
         home: The name of the module that defines the game. It cannot list itself, so its classes are named.
+        roots: The state and the stored variables, by name.
     """
 
-    def __init__(self, catalog: Catalog, constants: Constants, home: str, state: object) -> None:
+    def __init__(self, catalog: Catalog, constants: Constants, home: str, roots: dict[str, object]) -> None:
         self._catalog = catalog
         self._constants = constants
         self._home = home
@@ -63,7 +64,7 @@ class Survey:
         """The built-in codecs, including those whose modules were imported too late."""
         self._kinds = HANDLES | catalog.kinds
         self._suggest = Suggester(home)
-        self._own_packages = {home.partition(".")[0], libraries.package_of(type(state))}
+        self._own_packages = {home.partition(".")[0], libraries.package_of(type(roots["state"]))}
         self._candidates: dict[type, Kind | None] = {}
         self._library_bases: dict[type, type | None] = {}
         self._library_attributes = cache(classes.declared_attributes)
@@ -75,7 +76,7 @@ class Survey:
         self._problems: dict[str, Mismatch] = {}
         self.entries: dict[str, None] = {}
         """The source code of what must be added to `state_types`, in order."""
-        queue = deque([(state, _Place("state"))])
+        queue = deque((root, _Place(name)) for name, root in roots.items())
         seen: dict[int, object] = {}
         while queue and len(seen) <= OBJECTS_MAX:
             value, place = queue.popleft()

@@ -25,6 +25,7 @@ from failover.rooms.objects.encoding import (
 )
 from failover.rooms.objects.forms import Constant, Form, resolve_untrusted
 from failover.rooms.objects.graph import Node
+from failover.rooms.objects.identities import Resolver
 from failover.rooms.values.shapes import Mismatch
 
 LOAD_BASE_S = 4.0
@@ -45,19 +46,26 @@ class Loaded(NamedTuple):
     """The objects that have attributes to rebuild, or that lack new ones."""
     objects: list[Any]
     """The object of each row, in the order of `Written.objects`."""
+    variables: dict[str, Any]
+    """The values of the `stored` variables, by the names that the writer used."""
 
 
 def read_untrusted(
-    catalog: Catalog, data: bytes, time_share: float = 1.0, finish: Callable[[Loaded], None] | None = None
+    catalog: Catalog,
+    data: bytes,
+    time_share: float = 1.0,
+    finish: Callable[[Loaded], None] | None = None,
+    resolver: Resolver | None = None,
 ) -> Loaded:
     """Decode a state, within this share of the time limit. Raises only Mismatch.
 
     Args:
         finish: Completes the unfinished objects. It has no time limit, and may change their hashes.
+        resolver: Finds the constants, if the writer's names may have had other meanings.
     """
     seconds = time_share * (LOAD_BASE_S + LOAD_S_PER_MB * len(data) / 1e6)
     try:
-        return _Reader(catalog, Deadline(seconds)).read(decode_tables_untrusted(data), finish)
+        return _Reader(catalog, Deadline(seconds)).read(decode_tables_untrusted(data), finish, resolver)
     except OutOfTime:
         raise Unreadable(f"takes more than {seconds:.1f} s to load", "state") from None
     except Incomplete:
@@ -68,6 +76,14 @@ def read_untrusted(
         if is_interruption(error):
             raise
         raise Unreadable(f"cannot be loaded: {summarize(error)}", "state") from error
+
+
+def _split(root: Any) -> tuple[Any, dict[str, Any]]:
+    if type(root) is list and len(root) == 2:
+        state, variables = root
+        if type(variables) is dict and all(type(name) is str for name in variables):
+            return state, variables
+    raise malformed("its variables are invalid")
 
 
 class _Reader:
@@ -82,14 +98,14 @@ class _Reader:
         self._shared_rows: dict[int, int] = {}
         """The row of each object that has a number."""
 
-    def read(self, tables: Tables, finish: Callable[[Loaded], None] | None) -> Loaded:
+    def read(self, tables: Tables, finish: Callable[[Loaded], None] | None, resolver: Resolver | None) -> Loaded:
         if not tables.values or tables.values.count(LINK) != len(tables.links):
             raise malformed("the links do not match the values")
         codes = {form: code for code, form in enumerate(tables.forms) if form is not None}
         forms = {}
         for form, code in codes.items():
             self._deadline.check()
-            forms[code] = resolve_untrusted(self._catalog, form)
+            forms[code] = resolve_untrusted(self._catalog, form, resolver)
         targets = self._targets(tables.links)
         count = max(targets, default=-1) + 1
         self._read_rows(forms, tables.values, count)
@@ -103,7 +119,9 @@ class _Reader:
         assembly.run()
         numbers = {id(objects[row]): number for number, row in self._shared_rows.items()}
         unfinished = [(objects[row], form) for row, form in self._unfinished]
-        loaded = Loaded(objects[0] if objects else root, Numbering(codes, numbers), unfinished, objects)
+        root = objects[0] if objects else root
+        state, variables = _split(root) if tables.has_variables else (root, {})
+        loaded = Loaded(state, Numbering(codes, numbers), unfinished, objects, variables)
         if finish is not None and unfinished:
             finish(loaded)
             self._deadline.restart()

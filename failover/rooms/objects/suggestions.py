@@ -19,6 +19,11 @@ class Source(NamedTuple):
     text: str
     imports: tuple[str, ...] = ()
 
+    def imports_note(self) -> str:
+        """Return the end of a message that suggests this expression."""
+        statements = " and ".join(f"`{each}`" for each in dict.fromkeys(self.imports))
+        return f"; that needs {statements}" if statements else ""
+
 
 class Suggester:
     """Writes source code for the module that is named `home`."""
@@ -54,6 +59,18 @@ class Suggester:
             factory = self.name(holds)
             arguments.append(Source(f"rebuild=lambda _: {factory.text}()", factory.imports))
         return self._call("transient", arguments)
+
+    def namespace(self, owner: Any) -> Source:
+        """Refer to a class or a module, even if that is the game's own."""
+        if isinstance(owner, type):
+            return self.name(owner)
+        if owner.__name__ == self._home:
+            return Source("sys.modules[__name__]", self.module("sys").imports)
+        return self.module(owner.__name__)
+
+    def stored(self, owner: Any, *names: str) -> Source:
+        """Store variables of a class or a module."""
+        return self._call("stored", [self.namespace(owner), *(Source(f'"{each}"') for each in names)])
 
     def graph_adapter(self, cls: type) -> Source:
         """Store one of networkx's graphs."""

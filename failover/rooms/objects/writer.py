@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.codecs import Codec
+from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.encoding import ATOMS, LINK, OBJECTS_MAX, Numbering, Tables, encode_tables
 from failover.rooms.objects.handles import HANDLES
-from failover.rooms.objects.outside import Constants
 from failover.rooms.values.shapes import DEPTH_MAX, Mismatch
 
 _COLLISIONS_MAX = 1_000
@@ -28,7 +28,9 @@ class Written(NamedTuple):
     """Everything in the state except atoms, by `id`."""
 
 
-def write(catalog: Catalog, constants: Constants, state: object, previous: Numbering) -> Written:
+def write(
+    catalog: Catalog, constants: Constants, state: object, previous: Numbering, *, has_variables: bool = False
+) -> Written:
     """Encode a state, with the codes and numbers that it had before. Raises anything; `Survey` explains why."""
     writer = _RowWriter(catalog, constants, previous.codes)
     seen: dict[int, Any] = {}  # also keeps an adapter's results alive, so that their ids stay unique
@@ -51,7 +53,7 @@ def write(catalog: Catalog, constants: Constants, state: object, previous: Numbe
         rows = writer.rows_of(level)
 
     numbers = _number_shared(links, previous.numbers) if len(links) > len(seen) else {}
-    tables = Tables(writer.codes.table(), list(map(numbers.get, links, repeat(0))), values)
+    tables = Tables(writer.codes.table(), list(map(numbers.get, links, repeat(0))), values, has_variables)
     is_delicate = writer.is_delicate or _may_be_too_deep(writer.immutable)
     return Written(encode_tables(tables), Numbering(dict(writer.codes), numbers), is_delicate, seen)
 

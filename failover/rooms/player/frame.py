@@ -18,7 +18,7 @@ from failover.rooms.events import (
     SeatMoved,
     StateChanged,
 )
-from failover.rooms.game import Player
+from failover.rooms.game import Game, Player
 from failover.rooms.player.transitions import events_between
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
@@ -46,10 +46,13 @@ class Frame:
         if not self.room.match:
             return None
         game = self.schema.game
-        state = load_for_player(self.schema, self.room)
-        if self.me is None or self.me.is_spectator:
-            return game.spectator_view(state)
-        return game.view(state, self.me)
+        whole = load_for_player(self.schema, self.room)
+        if type(game).view is Game.view and type(game).spectator_view is Game.spectator_view:
+            return whole.state  # unlike `reading`, this never waits for a running move
+        with self.schema.reading(self.room, whole) as state:
+            if self.me is None or self.me.is_spectator:
+                return game.spectator_view(state)
+            return game.view(state, self.me)
 
     @cached_property
     def lobby(self) -> Any:

@@ -52,7 +52,8 @@ def match_offers(schema: Schema, room: RoomState, player: Player) -> list[Offer]
     if not has_actions(type(schema.game)):
         return _all_offers(schema, lambda move: not move.is_lobby_move)
     try:
-        returned = list(schema.game.actions(schema.load(room), player) or ())
+        with schema.reading(room) as state:
+            returned = list(schema.game.actions(state, player) or ())
     except BaseException as error:
         if is_interruption(error):
             raise

@@ -11,8 +11,8 @@ from typing import Any, TypeVar
 from failover import UsageError
 from failover.logs import player_logger
 from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.encoding import STATE_MAX, Unreadable, is_object_graph
-from failover.rooms.objects.outside import Constants
 from failover.rooms.objects.problems import Survey
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.saved_types import saved_layout
@@ -134,7 +134,7 @@ class AnnotatedStore:
 
     def _suggestion(self, sample: object) -> str:
         catalog = Catalog(())
-        entries = ", ".join(Survey(catalog, Constants(catalog), self._game.__module__, sample).entries)
+        entries = ", ".join(Survey(catalog, Constants(catalog), self._game.__module__, {"state": sample}).entries)
         return (
             f"To store the objects as they are, add this line to {self._game.__name__}: state_types = [{entries}]"
         )

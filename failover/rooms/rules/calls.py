@@ -11,6 +11,7 @@ from failover import FailoverError
 from failover.logs import player_logger
 from failover.rooms.failures import is_interruption, message_of
 from failover.rooms.game import InvalidMove, Player, RoomRandom
+from failover.rooms.objects.clocks import using_clock
 from failover.rooms.protocol.answers import bug_reason
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.context import CallContext
@@ -67,15 +68,19 @@ class GameCaller:
         schema = self._schema
         ctx = CallContext(schema, room, time, self._random, player, self._live)
 
+        def invoke(*args: object) -> Any:
+            with using_clock(lambda: ctx.time):
+                return getattr(schema.game, name)(*args, **arguments)
+
         def run(state: Any) -> tuple[RoomState, Plain | None]:
-            returned = getattr(schema.game, name)(state, ctx, *positional, **arguments)
+            returned = invoke(state, ctx, *positional)
             self.has_read_time = ctx.has_read_time
             value = move.dump_result(returned) if move else None
             return ctx.finish(), value
 
         try:
             if name == "setup":
-                data = schema.state.create(lambda: schema.game.setup(ctx))
+                data = schema.state.create(lambda: invoke(ctx))
                 return schema.with_state(ctx.finish(), data), None
             if move is not None and move.is_lobby_move:
                 return run(ctx.lobby)

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from failover import WrongVersion
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
+from failover.rooms.objects.clocks import using_clock
 from failover.rooms.objects.encoding import (
     FormName,
     Unreadable,
@@ -19,6 +20,7 @@ from failover.rooms.objects.encoding import (
     is_object_graph,
 )
 from failover.rooms.objects.libraries import pygame_conflict
+from failover.rooms.objects.variables import WholeState
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.annotated_store import OnDrop
 from failover.rooms.rules.saved_calls import SavedCalls
@@ -50,7 +52,7 @@ def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
             "migrate",
             room.game,
             room.shape == schema.state.shape,
-            schema.load,
+            schema.load_whole,
             schema.state.migrate,
             schema.store,
         )
@@ -99,7 +101,8 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
         try:
             if _needs_migrate(schema, room, part):
                 convert = partial(_run_migrate, getattr(game, part.migrate), room.version)
-                value = part.convert(room, convert, dropped.append)
+                with using_clock(lambda: room.clock.read(room.time)):
+                    value = part.convert(room, convert, dropped.append)
             else:
                 value = part.load(room, dropped.append)
             updated = part.store(updated, value)
@@ -154,10 +157,10 @@ def check_contents(schema: Schema, room: RoomState, *, allows_older: bool = Fals
                 raise _misfit(schema, room, part, error) from None
 
 
-def load_for_player(schema: Schema, room: RoomState) -> Any:
+def load_for_player(schema: Schema, room: RoomState) -> WholeState:
     """Return a copy of a running room's state. Raises WrongVersion if this computer cannot load it."""
     try:
-        return schema.load(room)
+        return schema.load_whole(room)
     except Mismatch as error:
         raise _differs_from_host(error) from error
 
@@ -179,7 +182,7 @@ def _check_pygame(data: bytes) -> None:
 
 
 def _differs_from_host(error: Mismatch) -> WrongVersion:
-    problem = str(error).partition("; ")[0]  # the rest tells the author how to convert a saved room
+    problem = str(error).partition("; ")[0]  # the rest explains to the author how to convert a saved room
     return WrongVersion(
         f"This computer's copy of the game does not fit the room: {problem}. Install the same release of the game "
         "and its libraries as the other players, and join again."

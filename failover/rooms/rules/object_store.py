@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import traceback
 import typing
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterable
+from contextlib import nullcontext, suppress
 from types import UnionType
 from typing import Any, NamedTuple, TypeVar
 
@@ -15,12 +15,18 @@ from failover.rooms.failures import describe, is_interruption
 from failover.rooms.objects.assembly import summarize
 from failover.rooms.objects.audit import Audit
 from failover.rooms.objects.catalog import Catalog, is_entry
+from failover.rooms.objects.clocks import install_clock
+from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.declarations import Transient
 from failover.rooms.objects.encoding import Numbering, is_object_graph
 from failover.rooms.objects.forms import Form
-from failover.rooms.objects.outside import Constants, check_globals, mutable_globals, snapshot_globals
+from failover.rooms.objects.identities import Identities, Resolver
+from failover.rooms.objects.notices import Notices
+from failover.rooms.objects.outside import GlobalsWatch
 from failover.rooms.objects.problems import Survey
 from failover.rooms.objects.reader import Incomplete, Loaded, read_untrusted
+from failover.rooms.objects.sharing import GlobalObjects, warn_of_shared_memory
+from failover.rooms.objects.variables import StoredVariables, WholeState
 from failover.rooms.objects.writer import Written, write
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.annotated_store import AnnotatedStore, OnDrop
@@ -42,7 +48,7 @@ class _Working(NamedTuple):
     """Objects that equal an encoded state, and that only the host's next call may use."""
 
     data: bytes
-    state: Any
+    whole: WholeState
     numbering: Numbering
 
 
@@ -80,14 +86,26 @@ class ObjectStore:
         self._root: Any = root if is_checkable else object
         self._catalog = Catalog([*entries, root] if is_checkable else entries)
         self._constants = Constants(self._catalog)
-        self._globals = mutable_globals(self._catalog)
-        self._audit = Audit(self._catalog, game.__module__)
+        self._notices = Notices(is_test=is_strict)
+        self._audit = Audit(self._catalog, game.__module__, self._notices)
+        self.clocked = self._catalog.clocked
+        for module in self.clocked:
+            install_clock(module)
+        self.variables = StoredVariables(self._catalog)
+        self._globals = GlobalObjects(self._catalog, game, self._notices)
+        self._watching_globals = (
+            GlobalsWatch(self._catalog, game, self._notices).watching if is_strict else nullcontext
+        )
+        self.identities = Identities(self._catalog, self._globals.instances(), self._notices)
         self._annotated = annotated_store_for(game, annotation)
         self.converter = self._annotated.converter
         """Reads the rooms that the game saved before it had `state_types`."""
-        self.layout = Layout("objects", self._catalog.digest())
+        digest = self._catalog.digest()
+        self._released_shape = Layout("objects", digest).digest
+        """The shape under failover 0.4.0, which covers the names of constants, but no contents."""
+        self.layout = Layout("objects", digest + self.identities.digest(), self.variables.names)
         self.shape = self.layout.digest
-        self.needs_new_format = False
+        self.needs_new_format = bool(self.variables)
         """Whether the game has an entry that failover 0.4.0 lacks, and that changes the stored bytes."""
         self._working: dict[int, _Working] = {}
         """At most one item, by the `id` of its data. Several threads can share it, because `pop` is atomic."""
@@ -95,44 +113,52 @@ class ObjectStore:
 
     def load(self, room: RoomState, on_drop: OnDrop = lambda path: None) -> Any:
         """Return new objects, which share nothing but constants with any others. Raises Mismatch."""
+        return self.load_whole(room, on_drop).state
+
+    def load_whole(self, room: RoomState, on_drop: OnDrop = lambda path: None) -> WholeState:
+        """Like `load`, but include the stored variables."""
         if is_object_graph(room.game) or room.shape == self.shape:
-            return self._read(room.game).state
+            return self._whole(self._read(room.game, resolver=self._resolver(room)), on_drop)
         if room.shape != self._annotated.shape and any(each.kind == "any" for each in self.converter.root.walk()):
             # Without its annotation, a saved dataclass would silently become a dict.
             raise Mismatch("was saved under other annotations, before the game had state_types", "state")
-        state = self._annotated.load(room, on_drop)
-        return self._read(self._write(state, Numbering()).data).state
+        whole = WholeState(self._annotated.load(room, on_drop))
+        return self._whole(self._read(self._write(whole, Numbering()).data))
 
     def dump(self, state: object) -> bytes:
-        """Encode a state, and check that it loads. Raises Mismatch, which lists every problem."""
-        data = self._write(state, Numbering()).data
+        """Encode a state or a `WholeState`, and check that it loads. Raises Mismatch with every problem."""
+        whole = state if type(state) is WholeState else WholeState(state)
+        with self._constants.watching():
+            data = self._write(whole, Numbering()).data
         self._keep(data)
         return data
 
     def create(self, setup: Callable[[], object]) -> bytes:
         """Encode a new state. The host continues with a copy, because `setup` may have used global lists."""
-        with self._watching_globals():
-            written = self._write(setup(), Numbering())
+        with self._constants.watching(), self._watching_globals():
+            whole = WholeState(None, self._initial_variables())
+            with self.variables.installed(whole):
+                whole.state = setup()
+            written = self._write(whole, Numbering())
+        self._check_sharing(written)
         self._keep(written.data, written)
         return written.data
 
     def edit(self, room: RoomState, change: Callable[[Any], T]) -> tuple[bytes, T]:
         """Change the working objects. If anything fails, they are discarded, which undoes the change."""
         working = self._working.pop(id(room.game), None) or self._reload(room)
-        try:
-            with self._watching_globals():
-                result = change(working.state)
-                written = self._write(working.state, working.numbering)
-        except BaseException:
-            self._constants.restore()
-            raise
+        with self._constants.watching(), self._watching_globals():
+            with self.variables.installed(working.whole):
+                result = change(working.whole.state)
+            written = self._write(working.whole, working.numbering)
         data = room.game if written.data == room.game else written.data  # the caller may keep the old room
-        if self._is_strict or not written.objects.keys().isdisjoint(self._globals.keys()):
+        needs_copies = self._check_sharing(written)
+        if self._is_strict or needs_copies:
             self._keep(data, written)
             return data, result
         if data != working.data and (written.is_delicate or len(written.objects) >= TRIAL_OBJECTS_MIN):
             self._read(data, TRIAL_TIME_SHARE)
-        self._working = {id(data): _Working(data, working.state, written.numbering)}
+        self._working = {id(data): _Working(data, working.whole, written.numbering)}
         return data, result
 
     def prepare(self, room: RoomState) -> None:
@@ -144,12 +170,18 @@ class ObjectStore:
     def migrate(self, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
         """Pass the stored objects to `convert`, and check that it has supplied their new attributes."""
         if not is_object_graph(room.game):
-            return self._migrate_annotated(room, convert, on_drop)
-        loaded = read_untrusted(self._catalog, room.game)
-        state = convert(loaded.state)
-        kept = self._write(state, Numbering()).objects
+            whole = WholeState(None, self._initial_variables())
+            with self.variables.installed(whole):
+                whole.state = self._migrate_annotated(room, convert, on_drop)
+            return whole
+        loaded = read_untrusted(self._catalog, room.game, resolver=self._resolver(room))
+        whole = self._whole(loaded, on_drop)
+        with self._constants.watching():
+            with self.variables.installed(whole):
+                whole.state = convert(whole.state)
+            kept = self._write(whole, Numbering()).objects
         _check_complete((value, form) for value, form in loaded.unfinished if id(value) in kept)
-        return state
+        return whole
 
     def _migrate_annotated(self, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
         converter = self.converter
@@ -174,37 +206,60 @@ class ObjectStore:
                 return state
             raise
 
-    @contextmanager
-    def _watching_globals(self) -> Iterator[None]:
-        before = snapshot_globals(self._catalog) if self._is_strict else None
-        yield
-        if before is not None:
-            check_globals(self._catalog, before)
+    def _resolver(self, room: RoomState) -> Resolver | None:
+        """Return None if the names in a stored state can be taken as they are."""
+        if room.shape == self.shape or (room.shape == self._released_shape and not room.constants):
+            return None
+        return self.identities.resolver_untrusted(room.constants)
+
+    def _whole(self, loaded: Loaded, on_drop: OnDrop = lambda path: None) -> WholeState:
+        variables = self.variables.match_untrusted(loaded.variables, on_drop)
+        if self.variables.lacks_any(variables):
+            variables = self._initial_variables() | variables
+        return WholeState(loaded.state, variables)
+
+    def _initial_variables(self) -> dict[str, Any]:
+        """Return a copy of the program's own values of the stored variables."""
+        if not self.variables:
+            return {}
+        data = self._encode(WholeState(None, self.variables.current()), Numbering()).data
+        return read_untrusted(self._catalog, data, finish=self._finish).variables
+
+    def _check_sharing(self, written: Written) -> bool:
+        """Warn about what loading will separate, and return whether the host must reload the state now."""
+        if self._is_strict:
+            warn_of_shared_memory(self._catalog, written.objects, self._notices)
+        return self._globals.need_copies(written.objects)
 
     def _keep(self, data: bytes, written: Written | None = None) -> None:
         """Continue with objects that are loaded from `data`."""
         loaded = self._read(data, TRIAL_TIME_SHARE)
         if self._is_strict and written is not None:
             self._audit.check(written.objects, loaded.objects)
-        self._working = {id(data): _Working(data, loaded.state, loaded.numbering)}
+        self._working = {id(data): _Working(data, self._whole(loaded), loaded.numbering)}
 
     def _reload(self, room: RoomState) -> _Working:
-        loaded = self._read(room.game)
-        return _Working(room.game, loaded.state, loaded.numbering)
+        loaded = self._read(room.game, resolver=self._resolver(room))
+        return _Working(room.game, self._whole(loaded), loaded.numbering)
 
-    def _write(self, state: object, previous: Numbering) -> Written:
-        self._check_root(state)
+    def _write(self, whole: WholeState, previous: Numbering) -> Written:
+        self._check_root(whole.state)
+        return self._encode(whole, previous)
+
+    def _encode(self, whole: WholeState, previous: Numbering) -> Written:
+        root = [whole.state, whole.variables] if self.variables else whole.state
         try:
-            return write(self._catalog, self._constants, state, previous)
+            return write(self._catalog, self._constants, root, previous, has_variables=bool(self.variables))
         except Exception as error:
-            survey = Survey(self._catalog, self._constants, self._game.__module__, state)
+            roots = {"state": whole.state} | whole.variables
+            survey = Survey(self._catalog, self._constants, self._game.__module__, roots)
             if not survey.problems:
                 problem = error.problem if isinstance(error, Mismatch) else f"cannot be stored: {describe(error)}"
                 raise Mismatch(problem, "state") from None
         raise combined("state", survey.problems, survey.summary(self._game.__name__))
 
-    def _read(self, data: bytes, time_share: float = 1.0) -> Loaded:
-        loaded = read_untrusted(self._catalog, data, time_share, self._finish)
+    def _read(self, data: bytes, time_share: float = 1.0, resolver: Resolver | None = None) -> Loaded:
+        loaded = read_untrusted(self._catalog, data, time_share, self._finish, resolver)
         self._check_root(loaded.state)
         return loaded
 

@@ -7,13 +7,16 @@ import enum
 import functools
 import inspect
 import typing
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from types import ModuleType
 from typing import Any, TypeVar
 
 from failover import MalformedBytes, UsageError
 from failover.node.recovery.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, ROLE, TICK_RATE, Game, Player
+from failover.rooms.objects.clocks import using_clock
+from failover.rooms.objects.variables import WholeState
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION
 from failover.rooms.rules.annotated_store import AnnotatedStore, SharingWarnings
@@ -176,6 +179,27 @@ class Schema:
             return self.legacy.load(room, on_drop)
         return self.state.load(room, on_drop)
 
+    def load_whole(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> WholeState:
+        """Like `load`, but include the stored variables, so that `store` keeps them."""
+        if isinstance(self.state, ObjectStore) and not room.is_legacy:
+            return self.state.load_whole(room, on_drop)
+        return WholeState(self.load(room, on_drop))
+
+    @contextmanager
+    def reading(self, room: RoomState, whole: WholeState | None = None) -> Iterator[Any]:
+        """Yield a copy of the state for a hook such as `view`, with the stored variables and the clock set."""
+        whole = whole or self.load_whole(room)
+        if not isinstance(self.state, ObjectStore):
+            yield whole.state
+            return
+        with self.state.variables.installed(whole), using_clock(lambda: room.clock.read(room.time)):
+            yield whole.state
+
+    @property
+    def clocked(self) -> list[ModuleType]:
+        """The modules that `room_clock` names."""
+        return self.state.clocked if isinstance(self.state, ObjectStore) else []
+
     def load_lobby(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
         """Return a copy of the lobby, like `load`. Raises UsageError if the game has none."""
         if self.lobby is None:
@@ -194,12 +218,15 @@ class Schema:
         return dataclasses.replace(room, lobby=data, lobby_shape=self.lobby.shape)
 
     def store(self, room: RoomState, state: object) -> RoomState:
-        """Return the room with a new state of the game. Raises Mismatch if that cannot be stored."""
+        """Return the room with a new state or `WholeState`. Raises Mismatch if that cannot be stored."""
+        if type(state) is WholeState and not isinstance(self.state, ObjectStore):
+            state = state.state
         return self.with_state(room, self.state.dump(state))
 
     def with_state(self, room: RoomState, data: bytes) -> RoomState:
         """Return the room with a state that `self.state` has encoded."""
-        return dataclasses.replace(room, game=data, shape=self.state.shape)
+        constants = self.state.identities.record_for(data) if isinstance(self.state, ObjectStore) else b""
+        return dataclasses.replace(room, game=data, shape=self.state.shape, constants=constants)
 
     def decode_live(self, players: Sequence[Player], values: Mapping[bytes, bytes]) -> dict[int, Any]:
         """Return the connected players' live values by seat, given their encodings by id."""

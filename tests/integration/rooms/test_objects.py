@@ -5,9 +5,10 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
+import trio
 
 from failover import WrongVersion
-from failover.rooms import action, saved_rooms, transient
+from failover.rooms import action, room_clock, saved_rooms, stored, transient
 from tests.unit.rooms.support.graphs import game_of, module_of
 
 MODEL = """
@@ -192,3 +193,76 @@ async def test_an_attrs_class_gets_its_new_fields_and_a_new_hash(party, monkeypa
         await resume(party, game_of(module_of(monkeypatch, ATTRS.replace("str", "str; cost: int"))))
     model = module_of(monkeypatch, ATTRS.replace("str", "str; cost: int = 2"))
     assert model.Card("ace", 2) in (await resume(party, game_of(model), "pass")).cards
+
+
+CARDS = """
+class Card:
+    def __init__(self, name, cost): self.name, self.cost = name, cost
+
+CARDS = [Card(*each) for each in {!r}.split()]
+World = list
+"""
+DRAW_HEAL = "world += [each for each in CARDS if each.name == 'H']"
+
+
+def card_game(monkeypatch, cards):
+    model = module_of(monkeypatch, CARDS.format(cards))
+    return game_of(model, {"CARDS": model.CARDS})
+
+
+async def test_a_saved_card_is_refused_if_it_was_moved_and_edited_but_opens_in_two_steps(party, monkeypatch):
+    original = card_game(monkeypatch, "A1 H1")
+    await save(party, original, DRAW_HEAL)
+    path = saved_rooms(original)[0].path
+    before = path.read_bytes()
+    with pytest.raises(WrongVersion, match=r"CARDS\[1\]"):
+        await resume(party, card_game(monkeypatch, "A1 C1 H2"), "pass")
+    assert path.read_bytes() == before
+
+    await resume(party, card_game(monkeypatch, "A1 C1 H1"), "pass")
+    (card,) = await resume(party, card_game(monkeypatch, "A1 C1 H2"), "pass")
+    assert (card.name, card.cost) == ("H", "2")
+
+
+async def test_computers_that_build_a_table_in_different_orders_hold_the_same_cards(party, monkeypatch):
+    games = [card_game(monkeypatch, each) for each in ("H1 A1 C1", "A1 H1 C1", "A1 C1 H1")]
+    ada = await party.open(games[0], "Ada")
+    ben = await party.open(games[1], "Ben", ada.room.ticket)
+    cyn = await party.open(games[2], "Cyn", ada.room.ticket)
+    await ada.room.start()
+    await ada.room.send(games[0].run, DRAW_HEAL)
+    await ada.until(lambda room: room.survives_crash)
+    host, *survivors = sorted([ada, ben, cyn], key=lambda each: not each.room.is_host)
+    await host.crash()
+    await survivors[0].room.send(games[0].run, DRAW_HEAL)
+    for each in survivors:
+        await each.until(lambda room: room.view and len(room.view) == 2)
+        assert [card.name for card in each.room.view] == ["H", "H"]
+
+
+BOMBS = """
+import time
+
+class Bomb:
+    count = 0
+    def __init__(self):
+        self.id = Bomb.count = Bomb.count + 1
+        self.lit_at = time.time()
+    def age(self): return time.time() - self.lit_at
+
+World = list
+"""
+
+
+async def test_a_stored_counter_and_the_models_clock_continue_on_the_next_host(party, monkeypatch):
+    model = module_of(monkeypatch, BOMBS)
+    game = game_of(model, stored(model.Bomb, "count"), room_clock(model))
+    host, survivor, _ = sorted(await party.match(game), key=lambda each: not each.room.is_host)
+    await survivor.room.send(game.run, "world.append(Bomb())")
+    await trio.sleep(20)
+    assert survivor.room.view[0].age() == pytest.approx(20, abs=0.5)
+
+    await host.crash()
+    await survivor.room.send(game.run, "world.append(Bomb())")
+    first, second = survivor.room.view
+    assert (second.id, second.lit_at - first.lit_at) == (2, pytest.approx(20, abs=2))

@@ -98,6 +98,7 @@ KNOW_THE_WORLD = {
         "storage/file_location",
         "storage/scanned_files",
         "rooms/game",
+        "rooms/objects/clocks",
         "rooms/objects/deadline",
         "rooms/objects/foreign",
         "rooms/saved",

@@ -33,7 +33,7 @@ def seeds() -> list[bytes]:
 
 
 def mutated(rng: random.Random) -> bytes:
-    forms, links, values = map(list, decode_tables_untrusted(rng.choice(states())))
+    forms, links, values = map(list, decode_tables_untrusted(rng.choice(states()))[:3])
     for _ in range(rng.choice([1, 1, 2, 4])):
         at = rng.randrange(1, len(values))
         link = values[:at].count(LINK)
@@ -45,7 +45,7 @@ def mutated(rng: random.Random) -> bytes:
         values[at] = LINK if rng.random() < 0.4 else rng.choice(ODD_VALUES)
         if values[at] is LINK:
             links.insert(link, rng.randrange(4))
-    return encode_tables(Tables(forms, links, values))
+    return encode_tables(Tables(forms, links, values, has_variables=rng.random() < 0.05))
 
 
 def run(data: bytes) -> bool:

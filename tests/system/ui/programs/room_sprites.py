@@ -1,8 +1,8 @@
 """Puts real pyglet objects in a state in several ways, and prints what a test reports for each, as JSON."""
 
 import json
-import logging
 import re
+import warnings
 from types import SimpleNamespace
 
 import pyglet
@@ -34,9 +34,8 @@ def report(value, *entries):
             return [value]
 
     lines = []
-    handler = logging.Handler()
-    handler.emit = lambda record: lines.append(f"warning: {record.getMessage()}")
-    logging.root.handlers = [handler]
+    warnings.showwarning = lambda message, *_: lines.append(f"warning: {message}")
+    warnings.simplefilter("always", UserWarning)
     try:
         LocalRoom(Rules, ["Ada", "Ben"])
     except UsageError as error:

@@ -88,12 +88,12 @@ def pasted(advice):
         ("operator.add", "operator.add", "it(1, 2) == 3"),
     ],
 )
-def test_a_foreign_object_has_one_remedy_which_works_when_pasted(start, caplog, value, entries, question):
+def test_a_foreign_object_has_one_remedy_which_works_when_pasted(start, recwarn, value, entries, question):
     advice = advice_for(start, value)
     assert re.fullmatch(r"state\.it(\[0\])? is .*", advice)
     assert entries in pasted(advice)["entries"]
     assert start(value, **pasted(advice))(question) is True
-    assert caplog.text == ""
+    assert not recwarn
 
 
 @pytest.mark.slow

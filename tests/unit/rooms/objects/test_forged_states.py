@@ -67,7 +67,7 @@ def test_a_well_formed_forgery_loads_without_running_any_of_the_class():
         (forged("numpy.ndarray", "numpy.ndarray", ["O8", 1, 1, bytes(8)]), "has the dtype"),
         (forged("numpy.ndarray", "numpy.ndarray", ["<i8", 1, 10**12, bytes(8)]), "reshape"),
         (forged("numpy.Generator", "numpy.Generator", ["MT19937", bytes(2496), 10**6]), "out of range"),
-        (encode([LINK, 2]), "newer version"),
+        (encode([LINK, 3]), "newer version"),
         (encode({"a": 1}), "another format"),
         (dump([1, 2])[:-1], "invalid CBOR"),
     ],

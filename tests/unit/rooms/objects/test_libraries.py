@@ -1,6 +1,7 @@
 """pygame's groups do not grow, and a test warns about what an adapter loses."""
 
 import re
+import warnings
 
 import pygame
 import pytest
@@ -48,6 +49,10 @@ def test_killed_sprites_leave_nothing_in_the_state_or_on_the_host(model, group):
     host.state.groups[1].draw(pygame.Surface((4, 4)))
 
 
+def messages(recorded):
+    return [str(each.message) for each in recorded]
+
+
 def play(model, code, *entries):
     game = game_of(model, adapter(model.Purse, dump=lambda purse: purse.coins, load=model.Purse), *entries)
     room = LocalRoom(game, ["Ada"])
@@ -56,28 +61,29 @@ def play(model, code, *entries):
 
 
 @pytest.mark.parametrize("change", ["history['spent'].append(1)", "area.x = 5", "owner = world"])
-def test_an_attribute_that_an_adapter_loses_is_reported_once_until_it_is_declared(model, caplog, change):
+def test_an_attribute_that_an_adapter_loses_is_reported_once_until_it_is_declared(model, recwarn, change):
+    warnings.simplefilter("always")
     play(model, f"world.purse.{change}")
-    (warning,) = caplog.messages
+    (warning,) = messages(recwarn)
     assert "does not restore Purse." + re.match(r"\w+", change)[0] in warning
     play(model, f"world.purse.{change}", eval(re.search(r"transient\(.*\)", warning)[0]))
-    assert caplog.messages == [warning]
+    assert messages(recwarn) == [warning]
 
 
-def test_a_complete_adapter_gets_no_warning(model, caplog):
+def test_a_complete_adapter_gets_no_warning(model, recwarn):
     play(model, "world.purse.coins += [float('nan'), world, {Purse(): 1}, Purse([1])]")
-    assert caplog.messages == []
+    assert messages(recwarn) == []
 
 
-def test_a_class_with_its_own_equality_decides_what_matters(model, caplog):
+def test_a_class_with_its_own_equality_decides_what_matters(model, recwarn):
     model.Purse.__eq__ = lambda self, other: self.coins == other.coins
     play(model, "world.purse.history['spent'].append(1)")
-    assert caplog.messages == []
+    assert messages(recwarn) == []
 
 
 @pytest.mark.parametrize("owner", ["world", "world.purse"])
-def test_a_hidden_physics_space_is_reported_once(model, caplog, owner):
+def test_a_hidden_physics_space_is_reported_once(model, recwarn, owner):
     entries = transient(model.World, "space"), transient(model.Purse, "space")
     play(model, f"import pymunk; {owner}.space = pymunk.Space()", *entries)
-    (warning,) = caplog.messages
+    (warning,) = messages(recwarn)
     assert "Space loses its contacts" in warning

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from failover import Context, Epoch
 from failover.rooms.game import RoomRandom
 from failover.rooms.host.referee import Referee
@@ -23,6 +25,7 @@ class Driver:
     def __init__(self, game, names=("Ada", "Ben"), *, starts=True, is_legacy=False):
         self.schema, self.is_legacy = schema_of(game), is_legacy
         self.machine, self.index, self.time = RoomMachine(self.schema), 0, 0.0
+        self._written = b""
         self.members(*names)
         if starts:
             self.apply(["start"])
@@ -42,7 +45,10 @@ class Driver:
             return [data]
         random = RoomRandom(EPOCH, self.index + 1, self.time)
         before = migrated(self.schema, self.room)
+        if before.game == self._written:  # a host keeps its objects only for the same bytes object
+            before = replace(before, game=self._written)
         room, answer = Referee(self.schema).run(before, parse_command_untrusted(data), sender, self.time, random)
+        self._written = room.game
         base = None if self.room.is_legacy else self.room.revision
         return encode_change(base, self.machine.view().encoded, encode_room(room), answer.encode())
 

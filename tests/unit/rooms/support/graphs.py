@@ -19,8 +19,8 @@ import pygame
 
 from failover.rooms import Game, Player, adapter, move
 from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.encoding import Numbering
-from failover.rooms.objects.outside import Constants
 from failover.rooms.objects.reader import read_untrusted
 from failover.rooms.objects.writer import write
 from tests.unit.rooms.support import zoo

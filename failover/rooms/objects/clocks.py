@@ -1,0 +1,137 @@
+"""Implements `room_clock`: replaces the clocks that a module has imported with the room's clock."""
+
+from __future__ import annotations
+
+import datetime
+import sys
+import time
+import weakref
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from types import ModuleType
+from typing import Any
+
+from failover import UsageError
+from failover.rooms.objects.modules import classes_in, with_submodules
+
+Clock = Callable[[], float]
+
+_ORIGIN = datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)
+_call_clock: ContextVar[Clock | None] = ContextVar("call_clock", default=None)
+_shown: weakref.WeakKeyDictionary[ModuleType, weakref.WeakMethod[Clock]] = weakref.WeakKeyDictionary()
+"""For each module, the clock of the room that the program last read."""
+_patched: weakref.WeakSet[ModuleType] = weakref.WeakSet()
+
+
+@contextmanager
+def using_clock(clock: Clock) -> Iterator[None]:
+    """Set the clock for the game's code that runs in this block."""
+    token = _call_clock.set(clock)
+    try:
+        yield
+    finally:
+        _call_clock.reset(token)
+
+
+def show_clock(modules: list[ModuleType], clock: Clock) -> None:
+    """Set the clock for drawing code. It is a bound method, and applies for as long as its object exists."""
+    for module in modules:
+        _shown[module] = weakref.WeakMethod(clock)
+
+
+def install_clock(package: ModuleType) -> None:
+    """Replace the clocks in a module or a package. Raises UsageError if it has none."""
+    replacements = _replacements(package)
+    modules = with_submodules(package)
+    for module in modules:
+        for name, value in list(vars(module).items()):
+            if id(value) in replacements:
+                setattr(module, name, replacements[id(value)])
+                _patched.add(module)
+        for cls in classes_in(module):
+            _replace_default_factories(cls, replacements)
+    if not any(each in _patched for each in modules):
+        raise UsageError(
+            f"room_clock({package.__name__}) found no clock to replace; pass the module that reads the time, "
+            "which must import time, datetime or pygame at its top"
+        )
+
+
+class _Overlay(ModuleType):
+    """A module with some of its attributes replaced."""
+
+    def __init__(self, module: ModuleType, **replaced: object) -> None:
+        super().__init__(module.__name__)
+        vars(self).update(replaced, __getattr__=lambda name: getattr(module, name))
+
+
+def _read(package: ModuleType) -> float | None:
+    clock = _call_clock.get()
+    if clock is None and (reference := _shown.get(package)) is not None:
+        clock = reference()
+    return None if clock is None else clock()
+
+
+def _replacements(package: ModuleType) -> dict[int, Any]:
+    """Return the replacement for each module, class and function that reads a clock, by the original's `id`."""
+    found: dict[int, Any] = {}
+
+    def replace(original: Clock, convert: Callable[[float], float]) -> Clock:
+        def read() -> float:
+            seconds = _read(package)
+            return original() if seconds is None else convert(seconds)
+
+        found[id(original)] = read
+        return read
+
+    functions = {}
+    for name in ("time", "monotonic", "perf_counter"):
+        functions[name] = replace(getattr(time, name), float)
+        functions[f"{name}_ns"] = replace(getattr(time, f"{name}_ns"), lambda seconds: round(seconds * 1e9))
+    found[id(time)] = _Overlay(time, **functions)
+    found[id(datetime.datetime)] = _datetime_class(package)
+    found[id(datetime)] = _Overlay(datetime, datetime=found[id(datetime.datetime)])
+    if (pygame := sys.modules.get("pygame")) is not None:
+        get_ticks = replace(pygame.time.get_ticks, lambda seconds: round(seconds * 1000))
+        found[id(pygame.time)] = _Overlay(pygame.time, get_ticks=get_ticks)
+        found[id(pygame)] = _Overlay(pygame, time=found[id(pygame.time)])
+    return found
+
+
+class _LikeDatetime(type):
+    def __instancecheck__(cls, value: object) -> bool:
+        return isinstance(value, datetime.datetime)
+
+
+def _datetime_class(package: ModuleType) -> type:
+    class RoomDatetime(datetime.datetime, metaclass=_LikeDatetime):
+        """Creates only ordinary datetimes, which a state can hold. Local time is UTC, on every computer."""
+
+        def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+            return datetime.datetime(*args, **kwargs)
+
+        @classmethod
+        def now(cls, tz: datetime.tzinfo | None = None) -> Any:
+            seconds = _read(package)
+            if seconds is None:
+                return datetime.datetime.now(tz)
+            moment = _ORIGIN + datetime.timedelta(seconds=seconds)
+            return moment.replace(tzinfo=None) if tz is None else moment.astimezone(tz)
+
+        @classmethod
+        def utcnow(cls) -> Any:
+            return cls.now(datetime.UTC).replace(tzinfo=None)
+
+    return RoomDatetime
+
+
+def _replace_default_factories(cls: type, replacements: dict[int, Any]) -> None:
+    """Handle `field(default_factory=time.time)`, which a dataclass keeps in the closure of its `__init__`."""
+    for cell in getattr(vars(cls).get("__init__"), "__closure__", None) or ():
+        with suppress(ValueError):  # the cell is empty
+            factory = cell.cell_contents
+            if getattr(factory, "__self__", None) is datetime.datetime:
+                cell.cell_contents = getattr(replacements[id(datetime.datetime)], factory.__name__)
+            elif id(factory) in replacements:
+                cell.cell_contents = replacements[id(factory)]

@@ -1,0 +1,136 @@
+"""Finds what a state shares on the host, but would no longer share after loading: global objects, and memory."""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from itertools import combinations, islice
+from typing import Any, NamedTuple
+
+from failover.rooms.objects import classes
+from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.kinds import Kind
+from failover.rooms.objects.modules import GameModules
+from failover.rooms.objects.notices import Notices
+from failover.rooms.objects.outside import label_of, namespaces_in, variables
+from failover.rooms.objects.snapshots import Snapshot
+from failover.rooms.objects.suggestions import Suggester
+
+_VALUES_MAX = 2_000
+"""How much of each variable is searched. Every room pays for this when it opens."""
+_ARRAY_PAIRS_MAX = 1_000
+_IMMUTABLE_MODULES = ("datetime", "decimal", "fractions", "logging", "pathlib", "uuid")
+
+
+class _Global(NamedTuple):
+    """A mutable object, and the variable from which it is reachable."""
+
+    value: Any
+    namespace: Any
+    name: str
+    root: Any
+    """The variable's value."""
+    has_identity: bool
+    """Whether no copy equals it, and it is the root or one of its entries, so that it could become a constant."""
+
+
+class GlobalObjects:
+    """The mutable objects that the game's modules held when its first room opened, other than constants."""
+
+    def __init__(self, catalog: Catalog, game: type, notices: Notices) -> None:
+        self._catalog = catalog
+        self._game = game
+        self._notices = notices
+        self._objects: dict[int, _Global] = {}
+        self._listed: set[int] = set()
+        """The objects that are reachable from a listed module or class."""
+        own = GameModules([game, *catalog.namespaces]).own
+        for namespace in dict.fromkeys([*catalog.namespaces, *namespaces_in(own)]):
+            for name, root in variables(catalog, namespace).items():
+                self._add(namespace, name, root)
+
+    def instances(self) -> list[object]:
+        """Return the objects that have the same class as a constant."""
+        kinds = {type(each) for each in self._catalog.named.values()}.intersection(self._catalog.namespaces)
+        return [each.value for each in self._objects.values() if type(each.value) in kinds]
+
+    def need_copies(self, objects: dict[int, Any]) -> bool:
+        """Return whether the host must reload a state with these objects, so that it cannot change a global.
+
+        Warns about the objects whose copies will not equal them.
+        """
+        shared = [self._objects[key] for key in self._objects.keys() & objects.keys()]
+        kept_roots = set()
+        for each in shared:
+            if not each.has_identity:
+                continue
+            is_listed = id(each.value) in self._listed
+            if each.value is each.root or not is_listed:
+                self._warn(each)
+            if not is_listed:  # a copy would make `KEY in bag` false, although it works until the next reload
+                kept_roots.add(id(each.root))
+        return any(id(each.root) not in kept_roots for each in shared)
+
+    def _add(self, namespace: Any, name: str, root: Any) -> None:
+        parts = Snapshot(self._catalog, root, _VALUES_MAX).parts
+        nameable = {id(root), *map(id, parts[0].items)} if parts else set()
+        for part in parts:
+            key = id(part.value)
+            if part.kind.base in (tuple, frozenset) or key in self._catalog.constants or _is_immutable(part.kind):
+                continue
+            is_adapted = part.kind.codec_name == "adapter"  # its `load` may return this very object
+            if is_adapted and namespace not in self._catalog.namespaces:
+                continue
+            known = self._objects.get(key)
+            if known is None or (part.value is root and known.value is not known.root):
+                has_identity = key in nameable and not is_adapted and self._equals_only_itself(part.kind.cls)
+                self._objects[key] = _Global(part.value, namespace, name, root, has_identity)
+            if namespace in self._catalog.namespaces:
+                self._listed.add(key)
+
+    def _equals_only_itself(self, cls: type) -> bool:
+        return cls in self._catalog.namespaces and classes.class_attribute(cls, "__eq__") is object.__eq__
+
+    def _warn(self, found: _Global) -> None:
+        home = self._game.__module__
+        label = label_of(found.namespace, found.name)
+        entry = Suggester(home).stored(found.namespace, found.name)
+        what = label if found.value is found.root else f"an entry of {label}"
+        self._notices.warn(
+            f"the state holds {what}, which is stored as a copy, so `is`, `==` and `in` will not recognize it "
+            f'after loading; if it never changes, add {{"{found.name}": {label.removeprefix(f"{home}.")}}} to '
+            f"state_types, or else {entry.text}{entry.imports_note()}"
+        )
+
+
+def warn_of_shared_memory(catalog: Catalog, objects: dict[int, Any], notices: Notices) -> None:
+    """Warn about separate objects of a state that have the same storage."""
+    numpy = sys.modules.get("numpy")
+    arrays = defaultdict(list)
+    dictionaries = set()
+    for key, value in objects.items():
+        kind = catalog.kinds.get(type(value))
+        if kind is None or key in catalog.constants:
+            continue
+        if numpy is not None and kind.base is numpy.ndarray:
+            arrays[key if value.base is None else id(value.base)].append(value)
+        elif kind.dict_of is not None:
+            dictionary = id(kind.dict_of(value))
+            if dictionary in dictionaries:
+                notices.warn(
+                    f"a {kind.cls.__name__} in the state shares its __dict__ with another object, but has its own "
+                    "after loading; let both refer to one object that holds the shared attributes"
+                )
+            dictionaries.add(dictionary)
+    for views in arrays.values():
+        assert numpy is not None
+        if any(numpy.shares_memory(*pair) for pair in islice(combinations(views, 2), _ARRAY_PAIRS_MAX)):
+            notices.warn(
+                "the state holds NumPy arrays that share memory, such as a board and one of its rows, but they "
+                "are separate after loading; store an index instead of the slice, or call .copy() on it"
+            )
+
+
+def _is_immutable(kind: Kind) -> bool:
+    """Return whether a class is a built-in value such as `Decimal` or `Path`, which is safe to share."""
+    return kind.cls in (range, complex) or kind.cls.__module__ in _IMMUTABLE_MODULES

@@ -1,0 +1,228 @@
+"""Remembers the contents of an object outside the state, so that a change to it can be noticed and undone."""
+
+from __future__ import annotations
+
+import enum
+import types
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from functools import cached_property, lru_cache
+from typing import Any, NamedTuple
+
+from failover.rooms.objects import classes
+from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.encoding import ATOMS
+from failover.rooms.objects.kinds import Kind
+from failover.rooms.objects.libraries import package_of
+from failover.rooms.objects.modules import MEDIA_PACKAGES, holds_no_state
+from failover.rooms.values.shapes import Mismatch
+
+START_VALUES = 500
+"""How many of the values inside a variable count as its start."""
+
+Place = tuple[object, str]
+"""A class and an attribute. The items of a container belong to the closest attribute that leads to them."""
+
+
+class Part(NamedTuple):
+    """A shallow copy of one object."""
+
+    value: Any
+    kind: Kind
+    place: Place
+    attributes: dict[str, Any]
+    items: Sequence[Any]
+
+
+class Snapshot:
+    """A copy of the objects among the first `limit` values that are reachable from `root`.
+
+    Args:
+        enters_unlisted: Whether to include the instances of classes that `state_types` does not list.
+    """
+
+    def __init__(self, catalog: Catalog, root: object, limit: int, *, enters_unlisted: bool = False) -> None:
+        self.root = root
+        self.parts: list[Part] = []
+        self.media: set[Place] = set()
+        """The places that hold images, sounds or fonts. Those are never state."""
+        self._catalog = catalog
+        self._limit = limit
+        self._enters_unlisted = enters_unlisted
+        # Python compares these two lists without running any bytecode, as long as their items are identical.
+        self._containers: list[Any] = []
+        self._copies: list[Any] = []
+        self._others: list[Part] = []
+        self._walk()
+
+    @property
+    def can_change(self) -> bool:
+        """Whether any of the objects is mutable."""
+        return bool(self._containers or self._others)
+
+    def is_intact(self) -> bool:
+        """Return quickly whether nothing has changed. After False, only `changes` shows if anything has."""
+        try:
+            return self._containers == self._copies and all(map(_is_intact, self._others))
+        except Exception:  # a new value's `__eq__` can raise anything
+            return False
+
+    def refreshed(self) -> Snapshot:
+        """Return a snapshot of the current contents, which is this one if they are intact."""
+        if self.is_intact():
+            return self
+        return Snapshot(self._catalog, self.root, self._limit, enters_unlisted=self._enters_unlisted)
+
+    def changes(self, newer: Snapshot) -> set[Place]:
+        """Return the places whose contents differ. An object that was replaced by an equal one does not count."""
+        if newer is self:
+            return set()
+        places = (self._tokens.keys() | newer._tokens.keys()) - self.media - newer.media
+        return {each for each in places if self._tokens.get(each) != newer._tokens.get(each)}
+
+    def additions(self, older: Snapshot) -> set[Place]:
+        """Return the places that an older snapshot lacks."""
+        return self._tokens.keys() - older._tokens.keys()
+
+    def restore(self, keep: Collection[Place]) -> None:
+        """Put back the contents of all other places."""
+        for part in self.parts:
+            with suppress(Exception):  # an immutable part needs no repair
+                _restore(part, keep)
+
+    def _walk(self) -> None:
+        seen: set[int] = set()
+        queue: list[tuple[Any, Place]] = [(self.root, (None, ""))]
+        for value, place in queue:
+            cls = type(value)
+            if cls in ATOMS or id(value) in seen:
+                continue
+            if self._enters_unlisted and len(seen) > START_VALUES and _is_frozen(cls):
+                continue  # a lookup table, which would take seconds to copy
+            kind = self._kind_of(value)
+            if kind is None:
+                if _is_media(cls):
+                    self.media.add(place)
+                continue
+            seen.add(id(value))
+            is_copied = self._copy_for_comparison(value, kind)  # first, in case another thread changes it now
+            part = Part(value, kind, place, lasting_attributes(kind, value), _items(kind, value))
+            self.parts.append(part)
+            if not is_copied:
+                self._others.append(part)
+            queue += [(each, (cls, name)) for name, each in part.attributes.items()]
+            queue += [(each, place) for each in part.items[: max(0, self._limit - len(queue))]]
+            del queue[self._limit :]
+
+    def _kind_of(self, value: object) -> Kind | None:
+        cls = type(value)
+        if issubclass(cls, enum.Enum):
+            return _enum_kind(self._catalog, cls) if value is self.root else None
+        # `random.shuffle` is a method of the global generator, which the rules may use.
+        if cls is types.MethodType and holds_no_state(getattr(value, "__module__", None)):
+            return None
+        if self._enters_unlisted:
+            return inspected_kind(self._catalog, cls)
+        return self._catalog.kinds.get(cls)
+
+    def _copy_for_comparison(self, value: Any, kind: Kind) -> bool:
+        """Return False if `is_intact` must compare this object in the slow way."""
+        if (kind.base in (tuple, frozenset) and kind.dict_of is None) or (
+            _is_frozen(kind.cls) and value is not self.root
+        ):
+            return True
+        if kind.cls in (list, dict, set, defaultdict):
+            container = value
+        elif kind.codec is None and kind.dict_of is not None and not kind.slots:
+            container = kind.dict_of(value)
+        else:
+            return False
+        self._containers.append(container)
+        self._copies.append(container.copy())
+        return True
+
+    @cached_property
+    def _tokens(self) -> dict[Place, list[object]]:
+        tokens: dict[Place, list[object]] = defaultdict(list)
+        tokens[None, ""].append(self._token(self.root))
+        for part in self.parts:
+            tokens[part.place] += [part.kind.name, len(part.items), *map(self._token, part.items[: self._limit])]
+            for name, value in part.attributes.items():
+                tokens[part.kind.cls, name].append(self._token(value))
+        return tokens
+
+    def _token(self, value: Any) -> object:
+        """Return what identifies an atom or a constant, and None for any other object."""
+        if type(value) is float:
+            return value.hex()  # NaN differs from itself
+        if self._enters_unlisted and issubclass(type(value), enum.Enum):
+            return value._name_
+        return value if type(value) in ATOMS else self._catalog.constants.get(id(value))
+
+
+def inspected_kind(catalog: Catalog, cls: type) -> Kind | None:
+    """Return how to look inside an instance, even if its class is not listed, or None if it cannot be state."""
+    return catalog.kinds.get(cls) or _unlisted_kind(catalog, cls)
+
+
+@lru_cache(maxsize=4096)
+def _unlisted_kind(catalog: Catalog, cls: type) -> Kind | None:
+    if cls.__module__ == "pygame.sprite" or not holds_no_state(cls.__module__):
+        with suppress(Mismatch):
+            return catalog.new_kind(cls)
+    return None
+
+
+def lasting_attributes(kind: Kind, value: Any) -> dict[str, Any]:
+    """Return the attributes of an instance, without transient and cached ones."""
+    return {name: item for name, item in kind.attributes(value).items() if _is_lasting(kind, name)}
+
+
+@lru_cache(maxsize=4096)
+def _is_lasting(kind: Kind, name: str) -> bool:
+    is_internal = isinstance(kind.cls, enum.EnumType) and name.startswith("_") and name.endswith("_")
+    is_cached = isinstance(classes.class_attribute(kind.cls, name), cached_property)
+    return not (is_internal or is_cached or kind.is_transient(name))
+
+
+@lru_cache
+def _enum_kind(catalog: Catalog, cls: type) -> Kind:
+    return Kind(cls, cls.__name__, None, catalog.transients)
+
+
+def _is_frozen(cls: type) -> bool:
+    return getattr(vars(cls).get("__dataclass_params__"), "frozen", False)
+
+
+def _is_media(cls: type) -> bool:
+    return package_of(cls) in MEDIA_PACKAGES and cls.__module__ != "pygame.sprite"
+
+
+def _items(kind: Kind, value: Any) -> Sequence[Any]:
+    try:
+        return kind.items(value)
+    except Exception:  # a global need not be storable
+        return ()
+
+
+def _is_intact(part: Part) -> bool:
+    value, kind, _, attributes, items = part
+    return lasting_attributes(kind, value) == attributes and _items(kind, value) == items
+
+
+def _restore(part: Part, keep: Collection[Place]) -> None:
+    value, kind, place, attributes, items = part
+    for name in (lasting_attributes(kind, value).keys() | attributes.keys()) - set(kind.tuple_fields):
+        if (kind.cls, name) in keep:
+            continue
+        if name in attributes:
+            kind.assign(value, name, attributes[name])
+        else:
+            delattr(value, name)
+    if kind.codec is None or place in keep:
+        return
+    if kind.codec.fill is not None:
+        kind.codec.fill(value, items)
+    elif kind.codec.make is not None:
+        value[:] = kind.codec.make(kind.cls, items)  # a rectangle, a vector or an array

@@ -1,0 +1,152 @@
+"""`stored` makes variables a part of the state, and `room_clock` gives a model the room's time."""
+
+import datetime
+import time
+from functools import partial
+
+import pytest
+
+from failover import UsageError
+from failover.rooms import LocalRoom, room_clock, stored
+from failover.rooms.rules.migration import migrated
+from failover.rooms.rules.schema import schema_of
+from tests.unit.rooms.support.graphs import game_of, module_of
+
+MODEL = """
+class Bullet:
+    count = 0
+    def __init__(self):
+        Bullet.count += 1
+        self.id = Bullet.count
+        flying.append(self)
+
+class Board:
+    turn = 0
+
+class World:
+    def __init__(self): self.last = Bullet()
+
+flying = []
+BOARD = Board()
+"""
+FIRE = "world.last = Bullet()"
+
+
+@pytest.fixture
+def model(monkeypatch):
+    return module_of(monkeypatch, MODEL)
+
+
+def shooter(model, *entries, **attributes):
+    return game_of(model, stored(model.Bullet, "count"), stored(model), *entries, **attributes)
+
+
+def local(game):
+    room = LocalRoom(game, ["Ada"])
+    return room, partial(room.send, 0, game.run)
+
+
+def test_each_match_has_its_own_values_and_a_failed_move_changes_none(model):
+    game = shooter(model)
+    first, run_first = local(game)
+    run_first(FIRE)
+    second, run_second = local(game)
+    with pytest.raises(ZeroDivisionError):
+        run_first(f"{FIRE}; 1 / 0")
+    run_first(FIRE)
+    run_second(FIRE)
+    assert (first.state.last.id, second.state.last.id) == (3, 2)
+    assert (model.Bullet.count, model.flying) == (0, [])
+
+    run_first("ctx.end(None)")
+    first.rematch()
+    assert first.state.last.id == 1
+
+
+def test_variables_share_objects_with_the_state_and_a_view_can_read_them(model):
+    room, run = local(shooter(model, view=lambda self, world, player: [each.id for each in model.flying]))
+    run(FIRE)
+    room.state.last.id = 20
+    run(FIRE)
+    assert room.view(0) == [1, 20, 3]
+
+
+def test_an_uppercase_variable_is_no_constant_if_it_is_stored(model):
+    room, run = local(shooter(model, stored(model, "BOARD")))
+    run("BOARD.turn += 1; world.board = BOARD")
+    run("BOARD.turn += 1")
+    assert (room.state.board.turn, model.BOARD.turn) == (2, 0)
+
+
+def test_a_variable_that_cannot_be_stored_is_named(model):
+    _, run = local(shooter(model))
+    with pytest.raises(UsageError, match=r"model\.flying\[1\] is a generator"):
+        run("flying.append(each for each in ())")
+
+
+def test_saved_variables_follow_a_renamed_module_and_migrate_can_change_them(model, monkeypatch):
+    def migrate(self, world, version):
+        renamed.Bullet.count += 10
+
+    room, run = local(shooter(model))
+    run(FIRE)
+    renamed = module_of(monkeypatch, MODEL + "score = 7", "arena")
+    schema = schema_of(shooter(renamed, version=2, migrate=migrate))
+    with schema.reading(migrated(schema, room._room)) as world:
+        assert (renamed.Bullet.count, renamed.flying[-1], renamed.score) == (12, world.last, 7)
+
+
+def test_a_save_opens_with_a_warning_after_the_entry_is_removed(model, caplog):
+    room, _ = local(shooter(model))
+    schema = schema_of(game_of(model))
+    assert schema.load(migrated(schema, room._room)).last.id == 1
+    assert "dropped 'model.Bullet.count'" in caplog.text
+
+
+CLOCKS = {
+    "import time": "time.time()",
+    "import time as clock": "clock.perf_counter_ns() / 1e9",
+    "from time import monotonic": "monotonic()",
+    "import pygame": "pygame.time.get_ticks() / 1000",
+    "from pygame import time": "time.get_ticks() / 1000",
+    "import datetime": "(datetime.datetime.now() - datetime.datetime(2000, 1, 1)).total_seconds()",
+    "from datetime import datetime": "(datetime.utcnow() - datetime(2000, 1, 1)).total_seconds()",
+}
+
+
+@pytest.mark.parametrize("imports", CLOCKS)
+def test_the_rules_and_the_drawing_code_read_the_rooms_clock(monkeypatch, imports):
+    model = module_of(monkeypatch, f"{imports}\nWorld = list\ndef now(): return {CLOCKS[imports]}")
+    room, run = local(game_of(model, room_clock(model)))
+    room.advance(3)
+    run("world.append(now())")
+    room.advance(2)
+    assert (room.view(0), model.now()) == ([3], 5)
+    assert time.time() > 1e9
+
+
+def test_a_dataclass_takes_its_default_from_the_rooms_clock(monkeypatch):
+    source = """
+    import time
+    from dataclasses import dataclass, field
+    from datetime import datetime
+
+    @dataclass
+    class World:
+        seconds: float = field(default_factory=time.time)
+        moment: datetime = field(default_factory=datetime.now)
+    """
+    model = module_of(monkeypatch, source)
+    room, _ = local(game_of(model, room_clock(model)))
+    assert model.World().seconds > 1e9  # the program has not read a room yet
+    assert vars(room.state) == {"seconds": 0, "moment": datetime.datetime(2000, 1, 1)}
+    assert isinstance(room.state.moment, model.datetime)
+
+
+def test_mistaken_entries_are_explained(model):
+    with pytest.raises(UsageError, match=r"room_clock\(model\) found no clock"):
+        local(shooter(model, room_clock(model)))
+    with pytest.raises(UsageError, match="the module of your game"):
+        room_clock(time)
+    with pytest.raises(UsageError, match=r'as in stored\(Bullet, "count"\)'):
+        stored(model.Bullet.count)
