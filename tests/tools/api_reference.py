@@ -385,7 +385,8 @@ def _is_short(item: griffe.Function) -> bool:
 
 def _call(name: str, item: griffe.Function) -> str:
     """Format a function's signature as a call, prefixed with `await`, `with` or `async with` where needed."""
-    parameters = [each for each in item.parameters if each.name not in ("self", "cls")]
+    implicit = ("self", "cls") if item.is_class or item.parent.is_class else ()
+    parameters = [each for each in item.parameters if each.name not in implicit]
     parameters = [each for each in parameters if f"{name}.{each.name}" not in OLD_PARAMETERS]
     words, star = [], False
     for each in parameters:

@@ -33,4 +33,6 @@ knows about rooms or the network. `write` and `read_untrusted` are the entry poi
     graph.py          the objects under construction, and limits on their nesting
     assembly.py       builds objects that depend on each other, in a workable order
     reader.py         decodes a state
+    clock_watch.py    notices readings of the system clock in a state
+    strict.py         runs the checks that only tests make
 """

@@ -166,7 +166,7 @@ class Survey:
         if cls in self._catalog.codecs or cls in HANDLES or cls.__module__ == "pygame.sprite":
             return False
         if package in libraries.TOOLKITS:
-            return True
+            return not cls.__module__.startswith("pygame.examples.")
         if cls in self._catalog.kinds or package in ("builtins", "abc", "typing", "collections"):
             return False
         is_own = package in self._own_packages or sys.modules.get(package) in self._catalog.namespaces
@@ -197,9 +197,8 @@ class Survey:
             return base
         package = libraries.package_of(base)
         parts = [value]
-        if (
-            base is not cls and package not in libraries.TOOLKITS
-        ):  # a subclass's own attributes get their own advice
+        # A subclass's own attributes get their own advice.
+        if base is not cls and package not in libraries.TOOLKITS:
             inherited = self._library_attributes(base)
             parts = [item for name, item in _stored_attributes(kind, value).items() if name in inherited]
         return None if self._can_list(parts, cls, package) else base
@@ -322,6 +321,8 @@ class Survey:
     def _parts(self, kind: Kind, value: Any, place: _Place) -> Iterator[tuple[Any, _Place]]:
         for name, item in _stored_attributes(kind, value).items():
             inner = place.inside(f".{name}", kind, name)
+            if libraries.is_sprite_group(kind.cls) and type(item) in (dict, list) and "sprite" in name:
+                inner = place.inside(f".{name}")  # a group does not work without its members
             if kind.hides_method(name):
                 problem = f"hides a method of {kind.cls.__name__}, or has a name that Python reserves"
                 _, advice = self._leave_out(inner, type(item))

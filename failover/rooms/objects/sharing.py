@@ -18,6 +18,7 @@ from failover.rooms.objects.suggestions import Suggester
 
 _VALUES_MAX = 2_000
 """How much of each variable is searched. Every room pays for this when it opens."""
+_SEPARATE_WARNINGS_MAX = 3
 _ARRAY_PAIRS_MAX = 1_000
 _IMMUTABLE_MODULES = ("datetime", "decimal", "fractions", "logging", "pathlib", "uuid")
 
@@ -44,6 +45,7 @@ class GlobalObjects:
         self._objects: dict[int, _Global] = {}
         self._listed: set[int] = set()
         """The objects that are reachable from a listed module or class."""
+        self._reported: set[int] = set()
         own = GameModules([game, *catalog.namespaces]).own
         for namespace in dict.fromkeys([*catalog.namespaces, *namespaces_in(own)]):
             for name, root in variables(catalog, namespace).items():
@@ -54,7 +56,7 @@ class GlobalObjects:
         kinds = {type(each) for each in self._catalog.named.values()}.intersection(self._catalog.namespaces)
         return [each.value for each in self._objects.values() if type(each.value) in kinds]
 
-    def need_copies(self, objects: dict[int, Any]) -> bool:
+    def check(self, objects: dict[int, Any]) -> bool:
         """Return whether the host must reload a state with these objects, so that it cannot change a global.
 
         Warns about the objects whose copies will not equal them.
@@ -82,7 +84,8 @@ class GlobalObjects:
             if is_adapted and namespace not in self._catalog.namespaces:
                 continue
             known = self._objects.get(key)
-            if known is None or (part.value is root and known.value is not known.root):
+            is_defined_here = namespace.__name__ == part.kind.cls.__module__
+            if known is None or (part.value is root and (is_defined_here or known.value is not known.root)):
                 has_identity = key in nameable and not is_adapted and self._equals_only_itself(part.kind.cls)
                 self._objects[key] = _Global(part.value, namespace, name, root, has_identity)
             if namespace in self._catalog.namespaces:
@@ -92,6 +95,27 @@ class GlobalObjects:
         return cls in self._catalog.namespaces and classes.class_attribute(cls, "__eq__") is object.__eq__
 
     def _warn(self, found: _Global) -> None:
+        if id(found.root) in self._reported:
+            return
+        self._reported.add(id(found.root))
+        *_, base = (each for each in type(found.value).__mro__ if each in self._catalog.namespaces)
+        siblings = [each for each in list(vars(found.namespace).values()) if issubclass(type(each), base)]
+        unnamed = {id(each) for each in siblings} - self._catalog.constants.keys()
+        if found.value is found.root and len(unnamed) > _SEPARATE_WARNINGS_MAX:
+            self._reported |= unnamed
+            self._warn_of_all(found, base)
+        else:
+            self._warn_of_one(found)
+
+    def _warn_of_all(self, found: _Global, base: type) -> None:
+        entry = Suggester(self._game.__module__).instances(found.namespace, base)
+        self._notices.warn(
+            f"the state holds globals such as {label_of(found.namespace, found.name)}, which are stored as "
+            "copies, so `is`, `==` and `in` will not recognize them after loading; if they never change, add "
+            f"{entry.text} to state_types{entry.imports_note()}"
+        )
+
+    def _warn_of_one(self, found: _Global) -> None:
         home = self._game.__module__
         label = label_of(found.namespace, found.name)
         entry = Suggester(home).stored(found.namespace, found.name)

@@ -54,7 +54,11 @@ class Suggester:
         short_name = attribute.rpartition("__")[2].lstrip("_")
         if attribute in owner.spellings(short_name):
             attribute = short_name
-        arguments = [self.name(owner.cls), Source(f'"{attribute}"')]
+        cls = owner.cls
+        sprite = getattr(sys.modules.get("pygame.sprite"), "Sprite", None)
+        if sprite is not None and issubclass(cls, sprite) and attribute in ("image", "mask"):
+            cls = sprite  # also covers the sprites that enter the state later
+        arguments = [self.name(cls), Source(f'"{attribute}"')]
         if holds is not None and is_stateless(holds):
             factory = self.name(holds)
             arguments.append(Source(f"rebuild=lambda _: {factory.text}()", factory.imports))
@@ -71,6 +75,17 @@ class Suggester:
     def stored(self, owner: Any, *names: str) -> Source:
         """Store variables of a class or a module."""
         return self._call("stored", [self.namespace(owner), *(Source(f'"{each}"') for each in names)])
+
+    def instances(self, owner: Any, cls: type) -> Source:
+        """Make a constant of each variable of a class or a module that holds an instance of `cls`."""
+        namespace = self.namespace(owner)
+        base = self.name(cls)
+        text = f"{{name: each for name, each in vars({namespace.text}).items() if isinstance(each, {base.text})}}"
+        return Source(text, namespace.imports + base.imports)
+
+    def room_clock(self, module: Any) -> Source:
+        """Give a module the room's clock."""
+        return self._call("room_clock", [self.namespace(module)])
 
     def graph_adapter(self, cls: type) -> Source:
         """Store one of networkx's graphs."""
@@ -101,7 +116,8 @@ def public_name(value: Any) -> tuple[str, str] | None:
             found = getattr(found, name, None)
         if getattr(found, "__func__", found) is value:
             return module, qualified_name
-    for name, found in list(getattr(sys.modules.get(defining), "__dict__", {}).items()):
-        if found is value:  # as in `Point = namedtuple("P", "x y")`
-            return defining, name
+    for module in (defining, "types"):
+        for name, found in list(getattr(sys.modules.get(module), "__dict__", {}).items()):
+            if found is value:  # as in `Point = namedtuple("P", "x y")`, or `types.NoneType`
+                return module, name
     return None

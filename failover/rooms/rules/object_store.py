@@ -13,7 +13,6 @@ from failover import UsageError
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
 from failover.rooms.objects.assembly import summarize
-from failover.rooms.objects.audit import Audit
 from failover.rooms.objects.catalog import Catalog, is_entry
 from failover.rooms.objects.clocks import install_clock
 from failover.rooms.objects.constants import Constants
@@ -22,10 +21,10 @@ from failover.rooms.objects.encoding import Numbering, is_object_graph
 from failover.rooms.objects.forms import Form
 from failover.rooms.objects.identities import Identities, Resolver
 from failover.rooms.objects.notices import Notices
-from failover.rooms.objects.outside import GlobalsWatch
 from failover.rooms.objects.problems import Survey
 from failover.rooms.objects.reader import Incomplete, Loaded, read_untrusted
-from failover.rooms.objects.sharing import GlobalObjects, warn_of_shared_memory
+from failover.rooms.objects.sharing import GlobalObjects
+from failover.rooms.objects.strict import StrictChecks
 from failover.rooms.objects.variables import StoredVariables, WholeState
 from failover.rooms.objects.writer import Written, write
 from failover.rooms.protocol.state import RoomState
@@ -87,15 +86,14 @@ class ObjectStore:
         self._catalog = Catalog([*entries, root] if is_checkable else entries)
         self._constants = Constants(self._catalog)
         self._notices = Notices(is_test=is_strict)
-        self._audit = Audit(self._catalog, game.__module__, self._notices)
         self.clocked = self._catalog.clocked
         for module in self.clocked:
             install_clock(module)
         self.variables = StoredVariables(self._catalog)
         self._globals = GlobalObjects(self._catalog, game, self._notices)
-        self._watching_globals = (
-            GlobalsWatch(self._catalog, game, self._notices).watching if is_strict else nullcontext
-        )
+        self._checks = StrictChecks(self._catalog, game, self._notices) if is_strict else None
+        self._watching_globals = self._checks.watching_globals if self._checks else nullcontext
+        self._watching_rules = self._checks.watching_rules if self._checks else nullcontext
         self.identities = Identities(self._catalog, self._globals.instances(), self._notices)
         self._annotated = annotated_store_for(game, annotation)
         self.converter = self._annotated.converter
@@ -137,10 +135,10 @@ class ObjectStore:
         """Encode a new state. The host continues with a copy, because `setup` may have used global lists."""
         with self._constants.watching(), self._watching_globals():
             whole = WholeState(None, self._initial_variables())
-            with self.variables.installed(whole):
+            with self._watching_rules(), self.variables.installed(whole):
                 whole.state = setup()
             written = self._write(whole, Numbering())
-        self._check_sharing(written)
+        self._globals.check(written.objects)
         self._keep(written.data, written)
         return written.data
 
@@ -148,11 +146,11 @@ class ObjectStore:
         """Change the working objects. If anything fails, they are discarded, which undoes the change."""
         working = self._working.pop(id(room.game), None) or self._reload(room)
         with self._constants.watching(), self._watching_globals():
-            with self.variables.installed(working.whole):
+            with self._watching_rules(), self.variables.installed(working.whole):
                 result = change(working.whole.state)
             written = self._write(working.whole, working.numbering)
         data = room.game if written.data == room.game else written.data  # the caller may keep the old room
-        needs_copies = self._check_sharing(written)
+        needs_copies = self._globals.check(written.objects)
         if self._is_strict or needs_copies:
             self._keep(data, written)
             return data, result
@@ -225,17 +223,11 @@ class ObjectStore:
         data = self._encode(WholeState(None, self.variables.current()), Numbering()).data
         return read_untrusted(self._catalog, data, finish=self._finish).variables
 
-    def _check_sharing(self, written: Written) -> bool:
-        """Warn about what loading will separate, and return whether the host must reload the state now."""
-        if self._is_strict:
-            warn_of_shared_memory(self._catalog, written.objects, self._notices)
-        return self._globals.need_copies(written.objects)
-
     def _keep(self, data: bytes, written: Written | None = None) -> None:
         """Continue with objects that are loaded from `data`."""
         loaded = self._read(data, TRIAL_TIME_SHARE)
-        if self._is_strict and written is not None:
-            self._audit.check(written.objects, loaded.objects)
+        if self._checks is not None and written is not None:
+            self._checks.check(written, loaded)
         self._working = {id(data): _Working(data, self._whole(loaded), loaded.numbering)}
 
     def _reload(self, room: RoomState) -> _Working:

@@ -10,11 +10,10 @@ import trio
 
 import failover
 from failover import NotAdmitted
-from failover.rooms import OutOfSync, RoomClosed, move, saved_rooms
+from failover.rooms import OutOfSync, RoomClosed, move, saved_rooms, stored
 from failover.rooms.host.host_clock import HostClock
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.versions import FIELDS_VERSION, PROTOCOL_VERSION
-from failover.rooms.rules.schema import schema_of
 from failover.rooms.session import runtime
 from failover.rooms.values.conversion import decode_untrusted
 from tests.unit.rooms.support.loops import Idle
@@ -32,13 +31,14 @@ class Before(Idle):
         return track.ticks
 
 
+class Bullet:
+    count = 0
+
+
 class After(Before):
     """The same game with an entry that needs protocol 4."""
 
-
-@pytest.fixture(autouse=True)
-def new_entry(monkeypatch):
-    monkeypatch.setattr(schema_of(After).state, "needs_new_format", True)
+    state_types = (stored(Bullet, "count"),)
 
 
 @pytest.fixture

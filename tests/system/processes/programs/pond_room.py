@@ -2,22 +2,32 @@
 
 import sys
 
-from failover import NotAdmitted, WrongVersion
+from failover import NotAdmitted, WrongVersion, rooms
 from failover.rooms import Game, create_room, join_room, move, tick
-from failover.rooms.rules.schema import schema_of
+
+
+class Stone:
+    def __init__(self, name):
+        self.name = name
+
+
+STONES = [Stone("flat"), Stone("round")]
 
 
 class Pond:
+    splashes = 0
+
     def __init__(self):
         self.ticks = 0
         self.stones = 0
+        self.favorite = STONES[1]
 
 
 class Skipping(Game[Pond]):
     id = "org.example.skipping"
     min_players = 1
     join_in_progress = True
-    state_types = (Pond,)
+    state_types = (Pond, Stone, {"STONES": STONES})
 
     def setup(self, ctx):
         return Pond()
@@ -28,13 +38,15 @@ class Skipping(Game[Pond]):
 
     @move
     def throw(self, pond, ctx):
+        assert pond.favorite is STONES[1]
+        Pond.splashes += 1
         pond.stones += 1
         return pond.stones
 
 
 def main(edition, name, *ticket):
     if edition == "protocol 4":
-        schema_of(Skipping).state.needs_new_format = True
+        Skipping.state_types += (rooms.stored(Pond, "splashes"),)
     open_room = join_room if ticket else create_room
     try:
         with open_room(Skipping, *ticket, name=name, bind="127.0.0.1") as room:

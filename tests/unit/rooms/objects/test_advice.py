@@ -85,6 +85,7 @@ def pasted(advice):
         ("lib('networkx').MultiDiGraph([(1, 2)] * 2)", "adapter(networkx.MultiDiGraph,", "it.in_degree(2) == 2"),
         ("lib('pymunk').Vec2d(3, 4)", "pymunk.Vec2d", "it.length == 5"),
         ("lib('pygame').sprite.Group()", "pygame.sprite", "not it.sprites()"),
+        ("type(None)", "types.NoneType", "isinstance(None, it)"),
         ("operator.add", "operator.add", "it(1, 2) == 3"),
     ],
 )
@@ -158,3 +159,14 @@ def test_a_games_own_entries_for_loggers_and_locks_keep_their_stored_names(monke
     assert {logging.Logger, type(threading.Lock())}.isdisjoint(
         Catalog(()).named.values()
     )  # these are in the digest
+
+
+def test_a_failure_on_a_transient_attribute_points_to_rebuild(start):
+    ask = start("io.StringIO()", **pasted(advice_for(start, "io.StringIO()")))
+    with pytest.raises(AttributeError, match=r"World\.it is transient.*rebuild"):
+        ask("it.tell()")
+
+
+def test_the_advice_never_drops_the_members_of_a_group(start):
+    advice = advice_for(start, "lib('pygame').sprite.Group(); self.it.add_internal(Pump())")
+    assert "is a Pump" in advice and '"spritedict"' not in advice

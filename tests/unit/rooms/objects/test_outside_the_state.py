@@ -201,3 +201,11 @@ def test_a_test_reports_a_change_to_an_attribute_that_the_drawing_code_also_chan
     model.GRASS.phase += 1
     with pytest.raises(UsageError, match=r"model\.GRASS has changed"):
         room.send(0, game.run, "GRASS.phase += 1")
+
+
+def test_many_global_cards_get_one_warning_and_one_entry(model):
+    vars(model).update({name: model.Item() for name in "abcde"})
+    moves = "world.bag += [a, b, c]", "world.bag.append(d)", "world.bag.remove(a); world.bag.remove(d)"
+    with pytest.warns(match="globals such as") as warnings:
+        play(model, *moves[:2])
+    assert play(model, *moves, entries=[pasted(warnings, r"\{.*\}")]).state.bag == [model.GRASS, model.b, model.c]

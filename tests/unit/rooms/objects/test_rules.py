@@ -186,7 +186,10 @@ def test_one_error_lists_every_problem_and_its_last_line_fixes_them(model):
     paths = ["state.ships", "state.f", "state.e", "state.ships.spritedict.<key>._Sprite__image"]
     assert [line.split()[1] for line in problems] == paths
     entries = last.partition("state_types: ")[2]
-    assert entries == 'pygame.sprite, model.score, transient(model.World, "e"), transient(model.Ship, "image")'
+    assert (
+        entries
+        == 'pygame.sprite, model.score, transient(model.World, "e"), transient(pygame.sprite.Sprite, "image")'
+    )
 
     room, run = local(model, *eval(entries))
     run(code)

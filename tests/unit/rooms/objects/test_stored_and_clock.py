@@ -150,3 +150,24 @@ def test_mistaken_entries_are_explained(model):
         room_clock(time)
     with pytest.raises(UsageError, match=r'as in stored\(Bullet, "count"\)'):
         stored(model.Bullet.count)
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    "reading",
+    [
+        "time.time() + 600",
+        "int(time.time() * 1000)",
+        "time.monotonic_ns()",
+        "datetime.datetime.now()",
+        "pygame.time.get_ticks()",
+    ],
+)
+def test_storing_the_system_clock_warns_but_only_reading_it_does_not(monkeypatch, reading):
+    model = module_of(monkeypatch, "import datetime, time, pygame\nWorld = list")
+    _, run = local(game_of(model))
+    run("world.append(time.time() - time.time())")
+    with pytest.warns(match=r"add room_clock\(model\) to state_types"):
+        run(f"world.append({reading})")
+    _, run = local(game_of(model, room_clock(model)))
+    run(f"world.append({reading})")
