@@ -9,14 +9,16 @@ import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from types import ModuleType
+from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
 from failover import UsageError
 from failover.rooms.objects.modules import classes_in, with_submodules
+from failover.rooms.objects.notices import Notices
 
 Clock = Callable[[], float]
 
+_YEAR_S = 365 * 86_400
 _ORIGIN = datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)
 _call_clock: ContextVar[Clock | None] = ContextVar("call_clock", default=None)
 _shown: weakref.WeakKeyDictionary[ModuleType, weakref.WeakMethod[Clock]] = weakref.WeakKeyDictionary()
@@ -40,22 +42,44 @@ def show_clock(modules: list[ModuleType], clock: Clock) -> None:
         _shown[module] = weakref.WeakMethod(clock)
 
 
-def install_clock(package: ModuleType) -> None:
+def install_clock(package: ModuleType, notices: Notices) -> None:
     """Replace the clocks in a module or a package. Raises UsageError if it has none."""
     replacements = _replacements(package)
     modules = with_submodules(package)
     for module in modules:
-        for name, value in list(vars(module).items()):
-            if id(value) in replacements:
-                setattr(module, name, replacements[id(value)])
-                _patched.add(module)
-        for cls in classes_in(module):
-            _replace_default_factories(cls, replacements)
+        if not replacements.keys().isdisjoint(map(id, vars(module).values())):
+            _patched.add(module)
+        namespaces: list[Any] = [module, *classes_in(module)]
+        for namespace in namespaces:
+            for name, value in list(vars(namespace).items()):
+                target = value.__func__ if type(value) in (staticmethod, classmethod) else value
+                if (replacement := replacements.get(id(target))) is not None:
+                    setattr(namespace, name, replacement if namespace is module else staticmethod(replacement))
+                elif type(target) is FunctionType and target.__module__ == module.__name__:
+                    _replace_captured(target, replacements)
+                elif _is_timestamp(value):
+                    notices.warn(
+                        f"{namespace.__name__}.{name} holds the system's time, but room_clock starts near zero; "
+                        "set it to 0 before the room opens, or store it and set it to ctx.time in setup"
+                    )
     if not any(each in _patched for each in modules):
         raise UsageError(
             f"room_clock({package.__name__}) found no clock to replace; pass the module that reads the time, "
             "which must import time, datetime or pygame at its top"
         )
+
+
+def warn_of_saved_times(values: list[Any], notices: Notices) -> None:
+    """Warn if the values of a stored state predate `room_clock`."""
+    if any(map(_is_timestamp, values)):
+        notices.warn(
+            "the state holds a reading of time.time(), but room_clock starts near zero; if the room was saved "
+            "without that entry, convert such readings in migrate, where the model has the room's clock"
+        )
+
+
+def _is_timestamp(value: object) -> bool:
+    return type(value) is float and abs(value - time.time()) < _YEAR_S
 
 
 class _Overlay(ModuleType):
@@ -126,12 +150,18 @@ def _datetime_class(package: ModuleType) -> type:
     return RoomDatetime
 
 
-def _replace_default_factories(cls: type, replacements: dict[int, Any]) -> None:
-    """Handle `field(default_factory=time.time)`, which a dataclass keeps in the closure of its `__init__`."""
-    for cell in getattr(vars(cls).get("__init__"), "__closure__", None) or ():
+def _replace_captured(function: FunctionType, replacements: dict[int, Any]) -> None:
+    """Handle `clock=time.time`, and a dataclass's `default_factory`, which is in the closure of its `__init__`."""
+
+    def replaced(value: Any) -> Any:
+        if type(value) is BuiltinFunctionType and value.__self__ is datetime.datetime:
+            return getattr(replacements[id(datetime.datetime)], value.__name__)
+        return replacements.get(id(value), value)
+
+    if function.__defaults__:
+        function.__defaults__ = tuple(map(replaced, function.__defaults__))
+    if function.__kwdefaults__:
+        function.__kwdefaults__ = {name: replaced(each) for name, each in function.__kwdefaults__.items()}
+    for cell in function.__closure__ or ():
         with suppress(ValueError):  # the cell is empty
-            factory = cell.cell_contents
-            if getattr(factory, "__self__", None) is datetime.datetime:
-                cell.cell_contents = getattr(replacements[id(datetime.datetime)], factory.__name__)
-            elif id(factory) in replacements:
-                cell.cell_contents = replacements[id(factory)]
+            cell.cell_contents = replaced(cell.cell_contents)

@@ -15,7 +15,7 @@ from failover.rooms.objects.encoding import OBJECTS_MAX
 from failover.rooms.objects.snapshots import Place, Snapshot
 from failover.rooms.values.shapes import Mismatch
 
-_UNUSED_PARTS_MAX = 500
+_UNUSED_COST_MAX = 500
 """Limits the work per call for the constants that have not been in a state yet."""
 
 
@@ -73,9 +73,9 @@ class Constants:
 
     def _limit_watching(self) -> None:
         count = 0
-        for key, snapshot in sorted(self._latest.items(), key=lambda item: len(item[1].parts)):
-            count += len(snapshot.parts)
-            if count > _UNUSED_PARTS_MAX:
+        for key, snapshot in sorted(self._latest.items(), key=lambda item: item[1].cost):
+            count += snapshot.cost
+            if count > _UNUSED_COST_MAX:
                 self._latest.pop(key, None)
 
     def _refresh(self, key: int) -> Snapshot:

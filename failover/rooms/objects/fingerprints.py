@@ -5,15 +5,19 @@ from __future__ import annotations
 import enum
 import functools
 import hashlib
+import re
 import types
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
+from pathlib import PurePath
 from typing import Any, NamedTuple
 
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.encoding import ATOMS
 from failover.rooms.objects.snapshots import inspected_kind, lasting_attributes
 
+_NAMED = (enum.Enum, type, types.FunctionType, types.BuiltinFunctionType)
 _DEPTH = 6
 _TRAITS_MAX = 12
 _TRAIT_SIZE = 3
@@ -30,6 +34,16 @@ class Fingerprint(NamedTuple):
     """The other traits, which tend to change when a game is balanced."""
     class_name: bytes
 
+    @property
+    def family(self) -> bytes:
+        """Equal for the constants that differ only in their numbers."""
+        return _hash(self.class_name, *sorted(_traits(self.labels)))
+
+    @property
+    def traits(self) -> set[bytes]:
+        """Both kinds of traits."""
+        return _traits(self.labels) | _traits(self.numbers)
+
     def similarity(self, other: Fingerprint) -> tuple[bool, int, int]:
         """Return a value that is greater the more likely it is that one is an edited version of the other."""
         return (
@@ -45,10 +59,20 @@ class _Digest(NamedTuple):
 
 
 class Fingerprinter:
-    """Hashes a batch of constants, and each object that they share only once."""
+    """Hashes a batch of constants, and each object that they share only once.
 
-    def __init__(self, catalog: Catalog) -> None:
+    Args:
+        follows_constants: Whether to include the constants that one refers to. Their own references are left out,
+            so that an edit does not spread to every constant from which it is reachable.
+    """
+
+    def __init__(self, catalog: Catalog, *, follows_constants: bool = True) -> None:
         self._catalog = catalog
+        self._inner = Fingerprinter(catalog, follows_constants=False) if follows_constants else None
+        self._references: dict[type, dict[int, _Digest]] = {}
+        files = [vars(each).get("__file__") for each in catalog.namespaces]
+        folders = {folder.as_posix() for file in files if file for folder in PurePath(file).parents[:-1]}
+        self._folders = sorted(folders, key=len, reverse=True)
         self._known: dict[tuple[int, int], _Digest | None] = {}
         self._alive: list[object] = []
         """Keeps the ids in `_known` unique."""
@@ -78,10 +102,12 @@ class Fingerprinter:
         """Return None for an image or the like, and for None, so that loading an image changes nothing."""
         if value is None:
             return None
+        if type(value) is str:
+            return _Digest(_hash(self._without_folder(value)), is_label=True)
         if type(value) in ATOMS:
-            return _Digest(_hash(hex(value) if type(value) is int else value), type(value) is str)
-        if id(value) in self._catalog.constants:
-            depth = min(depth, 1)  # an edit must not spread to every constant from which it is reachable
+            return _Digest(_hash(hex(value) if type(value) is int else value), is_label=False)
+        if id(value) in self._catalog.constants and not issubclass(type(value), _NAMED):
+            return self._digest_reference(value)
         if depth <= 0:
             return None
         key = id(value), depth
@@ -89,6 +115,34 @@ class Fingerprinter:
             self._alive.append(value)
             self._known[key] = self._digest_object(value, depth)
         return self._known[key]
+
+    def _without_folder(self, text: str) -> str:
+        """Make the path of a game's file independent of where the game is installed."""
+        path = text.replace("\\", "/")
+        if "/" in path:
+            for folder in self._folders:
+                if path.startswith(f"{folder}/"):
+                    return path.removeprefix(folder)
+        return path
+
+    def _digest_reference(self, constant: object) -> _Digest | None:
+        """Identify a constant by its contents, and also by its names if another one has the same contents."""
+        if self._inner is None:
+            return None
+        cls = type(constant)
+        if cls not in self._references:
+            names = defaultdict(list)
+            contents = {}
+            for name, value in self._catalog.named.items():
+                if type(value) is cls:
+                    names[id(value)].append(name.partition(":")[2])
+                    contents[id(value)] = self._inner.fingerprint(value).contents
+            counts = Counter(contents.values())
+            digests = self._references[cls] = {}
+            for key, data in contents.items():
+                stable_names = sorted({each for each in names[key] if not re.search(r"\[\d+\]$", each)})
+                digests[key] = _Digest(_hash(data, *stable_names) if counts[data] > 1 else data, is_label=True)
+        return self._references[cls][id(constant)]
 
     def _digest_object(self, value: Any, depth: int) -> _Digest | None:
         traits = self._traits_of(value, depth)

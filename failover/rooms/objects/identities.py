@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import enum
 import hashlib
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
@@ -32,8 +32,12 @@ class Identity(NamedTuple):
     indexes: dict[str, int]
     """Its position in each listed list or tuple, by the table's name."""
     contents: bytes
+    family: bytes
+    """See `Fingerprint.family`."""
+    is_unique: bool
+    """Whether no other global object has the same contents."""
     is_distinctive: bool
-    """Whether its contents include a label, and are unique. Equal numbers alone can be a coincidence."""
+    """Whether it also has labels that no other constant has. Equal numbers alone can be a coincidence."""
     namesakes: list[str]
     """The names of other constants that differ from one of `names` only in the module."""
 
@@ -43,11 +47,12 @@ class Record(NamedTuple):
 
     constants: dict[str, Identity]
     """The constants in the state, by the name that the state uses."""
-    tables: dict[str, list[Fingerprint]]
-    """All entries of the tables that those constants are in."""
+    tables: dict[str, bytes]
+    """For each table that those constants are in, the encoded fingerprints of all its entries."""
 
 
 _RECORD = Converter(Record, "constants")
+_TABLE = Converter(list[Fingerprint], "constants")
 
 
 class Identities:
@@ -73,16 +78,18 @@ class Identities:
         self.by_contents: dict[bytes, list[Any]] = {}
         for key, value in values.items():
             self.by_contents.setdefault(self.fingerprints[key].contents, []).append(value)
+        self._family_sizes = Counter(each.family for each in self.fingerprints.values())
         self.tables: dict[str, list[Fingerprint]] = {}
         for name, table in catalog.tables.items():
             self.tables[name] = [self.fingerprints.get(id(each)) or fingerprint(each) for each in table]
             for at, value in enumerate(table):
                 self.indexes[id(value)].setdefault(name, at)
+        self._encoded_tables = {name: encode(entries) for name, entries in self.tables.items()}
         self._recorded = {catalog.constants[key]: each for key, each in values.items() if self._needs_record(each)}
         """The constants whose stored name may come to mean something else, by their encoded `FormName`."""
         self._identity = lru_cache(None)(self._new_identity)
         self._encoded = lru_cache(4)(self._encode)
-        self.resolver_untrusted = lru_cache(4)(lambda record: Resolver(self, _parse_untrusted(record)))
+        self.resolver_untrusted = lru_cache(4)(lambda record: Resolver(self, *_parse_untrusted(record)))
 
     def digest(self) -> str:
         """Return a hash that is equal in programs whose names mean the same, or "" if that is always so."""
@@ -114,32 +121,42 @@ class Identities:
     def _new_identity(self, key: int) -> Identity:
         fingerprint = self.fingerprints[key]
         names = sorted(self.names[key])
-        is_unique = len(self.by_contents[fingerprint.contents]) == 1
-        is_distinctive = is_unique and bool(fingerprint.labels)
-        if is_distinctive and fingerprint.contents in self.unlisted_contents:
-            is_distinctive = False
+        contents = fingerprint.contents
+        family = fingerprint.family
+        is_unique = len(self.by_contents[contents]) == 1 and contents not in self.unlisted_contents
+        is_distinctive = is_unique and bool(fingerprint.labels) and self._family_sizes[family] == 1
         namesakes = {each for name in names for each in self.catalog.namesakes.get(_short(name), ())}
         return Identity(
-            names, self.indexes[key], fingerprint.contents, is_distinctive, sorted(namesakes.difference(names))
+            names,
+            self.indexes[key],
+            contents,
+            family,
+            is_unique,
+            is_distinctive,
+            sorted(namesakes.difference(names)),
         )
 
     def _encode(self, forms: frozenset[bytes]) -> bytes:
         values = [self._recorded[each] for each in sorted(forms)]
         constants = {self.catalog.first_name(each): self._identity(id(each)) for each in values}
+        if not constants:
+            return b""
         tables = sorted({name for each in constants.values() for name in each.indexes})
-        return encode(Record(constants, {name: self.tables[name] for name in tables})) if constants else b""
+        return encode(Record(constants, {name: self._encoded_tables[name] for name in tables}))
 
 
 class Resolver:
     """Finds this program's constants for the names in a state that a program with other constants has written."""
 
-    def __init__(self, current: Identities, record: Record) -> None:
+    def __init__(
+        self, current: Identities, saved: dict[str, Identity], tables: dict[str, list[Fingerprint]]
+    ) -> None:
         self._current = current
         self._catalog = current.catalog
-        self._saved = record.constants
+        self._saved = saved
         self._edits = {
             name: TableEdit(entries, current.tables[name])
-            for name, entries in record.tables.items()
+            for name, entries in tables.items()
             if name in current.tables
         }
         self._found: dict[str, Any] = {}
@@ -213,7 +230,9 @@ class Resolver:
             if (is_in_place and new_index < 0) or edit.resembles_another(current.fingerprints[id(value)], index):
                 return []
         is_elsewhere = saved.contents in current.by_contents or saved.contents in current.unlisted_contents
-        if (saved.is_distinctive and is_elsewhere) or (has_lost_names and self._has_new_name(saved, value)):
+        if saved.is_unique and is_elsewhere and current.fingerprints[id(value)].family != saved.family:
+            return []
+        if has_lost_names and self._has_new_name(saved, value):
             return []
         return [value]
 
@@ -248,14 +267,15 @@ class Resolver:
         )
 
 
-def _parse_untrusted(data: bytes) -> Record:
+def _parse_untrusted(data: bytes) -> tuple[dict[str, Identity], dict[str, list[Fingerprint]]]:
     if not data:
-        return Record({}, {})
+        return {}, {}
     with suppress(MalformedBytes, Mismatch):
         record: Record = _RECORD.load(decode_untrusted(data))
+        tables = {name: _TABLE.load(decode_untrusted(each)) for name, each in record.tables.items()}
         places = [place for each in record.constants.values() for place in each.indexes.items()]
-        if all(0 <= index < len(record.tables.get(table, ())) for table, index in places):
-            return record
+        if all(0 <= index < len(tables.get(table, ())) for table, index in places):
+            return record.constants, tables
     raise malformed("the record of its constants is invalid")
 
 

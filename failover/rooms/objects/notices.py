@@ -9,6 +9,8 @@ from failover.logs import player_logger
 
 log = player_logger()
 
+_INTERNAL = ("failover.", "contextlib", "functools")
+
 
 class Notices:
     """Issues each warning once. A test gets Python warnings, because pytest hides the log of a passing test."""
@@ -32,7 +34,7 @@ def _level_of_caller() -> int:
     """Return the `stacklevel` of the author's own code."""
     level = 0
     frame = inspect.currentframe()
-    while frame is not None and frame.f_globals.get("__name__", "").startswith(("failover.", "contextlib")):
+    while frame is not None and frame.f_globals.get("__name__", "").startswith(_INTERNAL):
         frame = frame.f_back
         level += 1
     return level

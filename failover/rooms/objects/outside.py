@@ -186,6 +186,11 @@ class GlobalsWatch:
         )
         if change.namespace is self._game:  # the class cannot name itself in its own body
             return f"{problem}; keep it in the state"
+        if any(each.owner is change.namespace and change.name in each.names for each in self._catalog.stored):
+            return (
+                f"{label_of(change.namespace, change.name)} is stored, but its original object has changed "
+                "through another reference, such as a default argument; store that too, or use only this name"
+            )
         entry = suggest.stored(change.namespace, change.name)
         return (
             f"{problem}; add {entry.text} to state_types, or if it is only a cache, "

@@ -315,6 +315,8 @@ class Survey:
         if place.owner is not None:
             entry, advice = self._leave_out(place, cls)
             remedy = f"{advice}, or else {remedy}"
+        elif not place.path.startswith("state"):
+            remedy = f'if that variable is only a cache, use transient(module, "name") for it, or else {remedy}'
         is_likely_state = is_iterator or "__call__" in dir(cls)
         self._report(place, f"{problem}; {remedy}{alternative}", None if is_likely_state else entry)
 

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
+from itertools import chain
 from typing import Any, NamedTuple
 
 from failover.rooms.objects import classes
@@ -21,8 +22,11 @@ from failover.rooms.values.shapes import Mismatch
 START_VALUES = 500
 """How many of the values inside a variable count as its start."""
 
-Place = tuple[object, str]
-"""A class and an attribute. The items of a container belong to the closest attribute that leads to them."""
+_MEDIA_DEPTH = 3
+_PYGAME_DATA = ("Rect", "FRect", "Vector2", "Vector3", "Color")
+
+Place = tuple[object, object]
+"""A class and an attribute, or `dict` and a key. Other items belong to the closest place that leads to them."""
 
 
 class Part(NamedTuple):
@@ -33,6 +37,20 @@ class Part(NamedTuple):
     place: Place
     attributes: dict[str, Any]
     items: Sequence[Any]
+
+    def split(self, limit: int) -> tuple[dict[Place, Any], Sequence[Any]]:
+        """Return the values that have places of their own, and the others among the first `limit` items."""
+        placed: dict[Place, Any] = {(self.kind.cls, name): each for name, each in self.attributes.items()}
+        items = self.items[:limit]
+        if self.kind.cls is not dict:
+            return placed, items
+        others = []
+        for key, value in zip(items[::2], items[1::2], strict=False):
+            if type(key) is str or _is_media(value):
+                placed[dict, key] = value
+            else:
+                others += [key, value]
+        return placed, others
 
 
 class Snapshot:
@@ -45,8 +63,6 @@ class Snapshot:
     def __init__(self, catalog: Catalog, root: object, limit: int, *, enters_unlisted: bool = False) -> None:
         self.root = root
         self.parts: list[Part] = []
-        self.media: set[Place] = set()
-        """The places that hold images, sounds or fonts. Those are never state."""
         self._catalog = catalog
         self._limit = limit
         self._enters_unlisted = enters_unlisted
@@ -60,6 +76,20 @@ class Snapshot:
     def can_change(self) -> bool:
         """Whether any of the objects is mutable."""
         return bool(self._containers or self._others)
+
+    @property
+    def cost(self) -> int:
+        """The relative time that `is_intact` takes."""
+        return len(self._containers) + 20 * len(self._others)
+
+    @cached_property
+    def media(self) -> set[Place]:
+        """The places that hold only images, sounds or fonts. Those are never state."""
+        found: set[Place] = {(None, "")} if _is_media(self.root) else set()
+        for part in self.parts:
+            placed, _ = part.split(self._limit)
+            found.update(place for place, value in placed.items() if _is_media(value))
+        return found
 
     def is_intact(self) -> bool:
         """Return quickly whether nothing has changed. After False, only `changes` shows if anything has."""
@@ -102,8 +132,6 @@ class Snapshot:
                 continue  # a lookup table, which would take seconds to copy
             kind = self._kind_of(value)
             if kind is None:
-                if _is_media(cls):
-                    self.media.add(place)
                 continue
             seen.add(id(value))
             is_copied = self._copy_for_comparison(value, kind)  # first, in case another thread changes it now
@@ -111,9 +139,14 @@ class Snapshot:
             self.parts.append(part)
             if not is_copied:
                 self._others.append(part)
-            queue += [(each, (cls, name)) for name, each in part.attributes.items()]
-            queue += [(each, place) for each in part.items[: max(0, self._limit - len(queue))]]
-            del queue[self._limit :]
+            if (space := self._limit - len(queue)) > 0:
+                placed, others = part.split(space)
+                for inner, each in placed.items():
+                    if cls is dict:
+                        queue.append((None, inner))  # the key counts toward the limit
+                    queue.append((each, inner))
+                queue += [(each, place) for each in others]
+                del queue[self._limit :]
 
     def _kind_of(self, value: object) -> Kind | None:
         cls = type(value)
@@ -147,9 +180,11 @@ class Snapshot:
         tokens: dict[Place, list[object]] = defaultdict(list)
         tokens[None, ""].append(self._token(self.root))
         for part in self.parts:
-            tokens[part.place] += [part.kind.name, len(part.items), *map(self._token, part.items[: self._limit])]
-            for name, value in part.attributes.items():
-                tokens[part.kind.cls, name].append(self._token(value))
+            placed, others = part.split(self._limit)
+            unseen = max(0, len(part.items) - self._limit)
+            tokens[part.place] += [part.kind.name, len(others) + unseen, *map(self._token, others)]
+            for place, value in placed.items():
+                tokens[place].append(self._token(value))
         return tokens
 
     def _token(self, value: Any) -> object:
@@ -195,8 +230,14 @@ def _is_frozen(cls: type) -> bool:
     return getattr(vars(cls).get("__dataclass_params__"), "frozen", False)
 
 
-def _is_media(cls: type) -> bool:
-    return package_of(cls) in MEDIA_PACKAGES and cls.__module__ != "pygame.sprite"
+def _is_media(value: Any, depth: int = _MEDIA_DEPTH) -> bool:
+    """Return whether a value is an image or the like, or a container of nothing else."""
+    cls = type(value)
+    if cls in (list, tuple, dict):
+        items = list(value.values() if cls is dict else value)
+        return bool(depth and items) and all(_is_media(each, depth - 1) for each in items)
+    is_data = cls.__name__ in _PYGAME_DATA or cls.__module__ == "pygame.sprite"
+    return package_of(cls) in MEDIA_PACKAGES and not is_data
 
 
 def _items(kind: Kind, value: Any) -> Sequence[Any]:
@@ -222,6 +263,9 @@ def _restore(part: Part, keep: Collection[Place]) -> None:
             delattr(value, name)
     if kind.codec is None or place in keep:
         return
+    if kind.cls is dict:
+        kept = {key: each for key, each in value.items() if (dict, key) in keep}
+        items = [*items, *chain.from_iterable(kept.items())]
     if kind.codec.fill is not None:
         kind.codec.fill(value, items)
     elif kind.codec.make is not None:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence
+from itertools import chain
 
 from failover.rooms.objects.fingerprints import Fingerprint
 
@@ -24,21 +25,18 @@ class TableEdit:
         self._vanished = set(range(len(old))) - self.unchanged.keys()
         self._appeared = set(range(len(new))) - set(self.unchanged.values())
         self._is_rearranged = len(old) != len(new) or any(at != to for at, to in self.unchanged.items())
+        # Entries that are numbered by their positions have new contents after reordering, but no new traits.
+        if self._vanished and _are_traits_exchanged(old, new):
+            self._is_rearranged = True
 
     def follow(self, index: int) -> int | None:
         """Return the new index of an entry, or None if it is gone or the evidence conflicts."""
         target = self.unchanged.get(index)
         if target is None:
             return index if self._was_edited_in_place(index) else None
-        # From [Level(1), Level(2)] to [Level(2), Level(3)], the second entry may have moved or been edited.
-        may_be_edits = (
-            target != index
-            and not self.old[index].labels
-            and len(self.old) == len(self.new)
-            and self._vanished
-            and self.old[index].class_name == self.new[index].class_name
-        )
-        return None if may_be_edits else target
+        if target != index and self._may_be_new_numbers(index):
+            return None
+        return target
 
     def resembles_another(self, entry: Fingerprint, index: int) -> bool:
         """Return whether a current entry is closer to some other old entry than to the one at `index`."""
@@ -55,18 +53,31 @@ class TableEdit:
             new = [at for at in new if at not in stayed]
         self.unchanged.update(zip(old, new, strict=False))
 
+    def _may_be_new_numbers(self, index: int) -> bool:
+        """From [Potion(1), Potion(2)] to [Potion(2), Potion(4)], the second may have moved or been edited."""
+        entry = self.old[index]
+        if len(self.new) < len(self.old) or self.new[index].family != entry.family:
+            return False
+        return any(self.old[at].family == entry.family for at in self._vanished)
+
     def _was_edited_in_place(self, index: int) -> bool:
         if index not in self._appeared:
             return False
         old = self.old[index]
         new = self.new[index]
-        rivals = [old.similarity(self.new[at]) for at in self._appeared - {index}]
-        rivals += [new.similarity(self.old[at]) for at in self._vanished - {index}]
+        rivals = [old.similarity(self.new[at]) for at in self._appeared if self.new[at] != new]
+        rivals += [new.similarity(self.old[at]) for at in self._vanished if self.old[at] != old]
         if not rivals:
             return True
         if self._is_rearranged:
             return old.similarity(new) > max(rivals)
         return old.similarity(new) >= max(rivals)
+
+
+def _are_traits_exchanged(old: Sequence[Fingerprint], new: Sequence[Fingerprint]) -> bool:
+    before = [each.traits for each in old]
+    after = [each.traits for each in new]
+    return before != after and Counter(chain(*before)) == Counter(chain(*after))
 
 
 def _indexes_by_contents(entries: Sequence[Fingerprint]) -> defaultdict[bytes, list[int]]:

@@ -202,7 +202,7 @@ def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> Wr
     version = schema.game.version
     method = schema.qualified(part.migrate)
     ending = "The saved game is unchanged."
-    if room.version == version:  # a player who joins again also opens a saved room
+    if room.version == version:  # joining again also opens a saved room
         ending = f"If you have not edited the game, install the release that the other players have. {ending}"
     if isinstance(problem, Unreadable):
         return WrongVersion(f"The room does not fit the game's classes: {problem}. {ending}")

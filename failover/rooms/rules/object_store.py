@@ -12,12 +12,13 @@ from typing import Any, NamedTuple, TypeVar
 from failover import UsageError
 from failover.logs import player_logger
 from failover.rooms.failures import describe, is_interruption
+from failover.rooms.game import Game
 from failover.rooms.objects.assembly import summarize
 from failover.rooms.objects.catalog import Catalog, is_entry
-from failover.rooms.objects.clocks import install_clock
+from failover.rooms.objects.clocks import install_clock, warn_of_saved_times
 from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.declarations import Transient
-from failover.rooms.objects.encoding import Numbering, is_object_graph
+from failover.rooms.objects.encoding import Numbering, decode_tables_untrusted, is_object_graph
 from failover.rooms.objects.forms import Form
 from failover.rooms.objects.identities import Identities, Resolver
 from failover.rooms.objects.notices import Notices
@@ -74,7 +75,7 @@ class ObjectStore:
         is_strict: Whether to act as if the host changed after every call, so that a test finds what would break.
     """
 
-    def __init__(self, game: type, annotation: Any, entries: list[object], *, is_strict: bool) -> None:
+    def __init__(self, game: type[Game[Any]], annotation: Any, entries: list[object], *, is_strict: bool) -> None:
         self._game = game
         self._is_strict = is_strict
         root = typing.get_origin(annotation) or annotation
@@ -88,8 +89,8 @@ class ObjectStore:
         self._notices = Notices(is_test=is_strict)
         self.clocked = self._catalog.clocked
         for module in self.clocked:
-            install_clock(module)
-        self.variables = StoredVariables(self._catalog)
+            install_clock(module, self._notices)
+        self.variables = StoredVariables(self._catalog, game)
         self._globals = GlobalObjects(self._catalog, game, self._notices)
         self._checks = StrictChecks(self._catalog, game, self._notices) if is_strict else None
         self._watching_globals = self._checks.watching_globals if self._checks else nullcontext
@@ -107,6 +108,7 @@ class ObjectStore:
         """Whether the game has an entry that failover 0.4.0 lacks, and that changes the stored bytes."""
         self._working: dict[int, _Working] = {}
         """At most one item, by the `id` of its data. Several threads can share it, because `pop` is atomic."""
+        self._has_checked_times = False
         self._failed_rebuilds: set[Transient] = set()
 
     def load(self, room: RoomState, on_drop: OnDrop = lambda path: None) -> Any:
@@ -116,7 +118,7 @@ class ObjectStore:
     def load_whole(self, room: RoomState, on_drop: OnDrop = lambda path: None) -> WholeState:
         """Like `load`, but include the stored variables."""
         if is_object_graph(room.game) or room.shape == self.shape:
-            return self._whole(self._read(room.game, resolver=self._resolver(room)), on_drop)
+            return self._whole(self._read(room.game, resolver=self._resolver(room)), self._dropping(room, on_drop))
         if room.shape != self._annotated.shape and any(each.kind == "any" for each in self.converter.root.walk()):
             # Without its annotation, a saved dataclass would silently become a dict.
             raise Mismatch("was saved under other annotations, before the game had state_types", "state")
@@ -173,7 +175,7 @@ class ObjectStore:
                 whole.state = self._migrate_annotated(room, convert, on_drop)
             return whole
         loaded = read_untrusted(self._catalog, room.game, resolver=self._resolver(room))
-        whole = self._whole(loaded, on_drop)
+        whole = self._whole(loaded, self._dropping(room, on_drop))
         with self._constants.watching():
             with self.variables.installed(whole):
                 whole.state = convert(whole.state)
@@ -210,11 +212,21 @@ class ObjectStore:
             return None
         return self.identities.resolver_untrusted(room.constants)
 
-    def _whole(self, loaded: Loaded, on_drop: OnDrop = lambda path: None) -> WholeState:
+    def _dropping(self, room: RoomState, on_drop: OnDrop) -> OnDrop | None:
+        """Only a new version may drop a stored variable. With the same one, this program may be out of date."""
+        return on_drop if room.version < self._game.version else None
+
+    def _whole(self, loaded: Loaded, on_drop: OnDrop | None = None) -> WholeState:
         variables = self.variables.match_untrusted(loaded.variables, on_drop)
-        if self.variables.lacks_any(variables):
-            variables = self._initial_variables() | variables
-        return WholeState(loaded.state, variables)
+        if not self.variables.lacks_any(variables):
+            return WholeState(loaded.state, variables)
+        own = self.variables.current()
+        mutable = set(map(id, own.values())) - self._catalog.constants.keys()
+        if mutable.isdisjoint(map(id, loaded.objects)):
+            return WholeState(loaded.state, self._initial_variables() | variables)
+        # A saved constant has become a stored variable, so both must refer to the same copy.
+        copy = self._read(self._write(WholeState(loaded.state, own | variables), Numbering()).data)
+        return WholeState(copy.state, copy.variables)
 
     def _initial_variables(self) -> dict[str, Any]:
         """Return a copy of the program's own values of the stored variables."""
@@ -232,6 +244,9 @@ class ObjectStore:
 
     def _reload(self, room: RoomState) -> _Working:
         loaded = self._read(room.game, resolver=self._resolver(room))
+        if self.clocked and not self._has_checked_times:
+            self._has_checked_times = True
+            warn_of_saved_times(decode_tables_untrusted(room.game).values, self._notices)
         return _Working(room.game, self._whole(loaded), loaded.numbering)
 
     def _write(self, whole: WholeState, previous: Numbering) -> Written:

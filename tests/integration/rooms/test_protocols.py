@@ -41,6 +41,12 @@ class After(Before):
     state_types = (stored(Bullet, "count"),)
 
 
+class Removed(Before):
+    """The entry is gone again. Dropping its variable takes a new version."""
+
+    version = 2
+
+
 @pytest.fixture
 def open_old(party, monkeypatch):
     """Open a room as a member that announces protocol 3."""
@@ -48,10 +54,10 @@ def open_old(party, monkeypatch):
     class OldMachine(RoomMachine):
         version = PROTOCOL_VERSION
 
-    async def open_old(*args):
+    async def open_old(*args, game=Before):
         with monkeypatch.context() as patch:
             patch.setattr(runtime, "RoomMachine", OldMachine)
-            return await party.open(Before, *args)
+            return await party.open(game, *args)
 
     return open_old
 
@@ -86,11 +92,11 @@ async def test_a_room_of_protocol_4_stays_usable_when_its_game_no_longer_needs_t
     for _ in range(moves):
         await ada.room.send(After.step)
     await ada.close()
-    ada = await resume(party, Before, ada, "Ada")
-    ben = await party.open(Before, "Ben", ada.room.ticket)
+    ada = await resume(party, Removed, ada, "Ada")
+    ben = await party.open(Removed, "Ben", ada.room.ticket)
     assert await ben.room.send(Before.step) == moves + 1
     with pytest.raises(NotAdmitted, match="older failover library"):
-        await open_old("Cyn", ada.room.ticket)
+        await open_old("Cyn", ada.room.ticket, game=Removed)
 
 
 async def resume_without_ben(party, open_old):
@@ -135,10 +141,10 @@ async def test_a_room_switches_when_its_last_old_member_is_kicked(party, open_ol
 async def test_removing_the_entry_before_the_switch_lets_old_members_back_in(party, open_old):
     ada, _ = await resume_without_ben(party, open_old)
     await ada.close()
-    ada = await resume(party, Before, ada, "Ada")
-    cyn = await open_old("Cyn", ada.room.ticket)
+    ada = await resume(party, Removed, ada, "Ada")
+    cyn = await open_old("Cyn", ada.room.ticket, game=Removed)
     assert await cyn.room.send(Before.step) == 3
-    assert decode_untrusted(view_of(cyn).encoded)["version"] == Before.version
+    assert decode_untrusted(view_of(cyn).encoded)["version"] == Removed.version
 
 
 class Patient(Idle):

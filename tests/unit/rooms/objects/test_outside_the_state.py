@@ -209,3 +209,20 @@ def test_many_global_cards_get_one_warning_and_one_entry(model):
     with pytest.warns(match="globals such as") as warnings:
         play(model, *moves[:2])
     assert play(model, *moves, entries=[pasted(warnings, r"\{.*\}")]).state.bag == [model.GRASS, model.b, model.c]
+
+
+@pytest.mark.parametrize("change", ["hero['hp'] -= 1", "shots.append([hero['image'], 3])", "hero['at'].x = 1"])
+def test_an_image_does_not_hide_a_change_beside_it(model, change):
+    model.hero = {"hp": 9, "image": pygame.Surface((1, 1)), "at": pygame.Vector2()}
+    model.shots = []
+    with pytest.raises(UsageError, match="has changed"):
+        play(model, change)
+
+
+def test_drawing_code_keeps_only_its_own_keys_in_a_constant_dict(model):
+    orc = model.orc = {"hp": 9}
+    host = Driver(game_of(model, {"MONSTERS": [orc]}))
+    orc.update(image=pygame.Surface((1, 1)), frame=1)
+    assert host.move("run", code="world.bag.append(orc)") is None
+    assert "has changed" in host.move("run", code="orc['hp'] -= 1; orc['shadow'] = orc['image']")
+    assert (orc["hp"], orc["frame"], orc["shadow"]) == (9, 1, orc["image"])

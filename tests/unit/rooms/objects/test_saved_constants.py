@@ -61,6 +61,7 @@ def table(entries, key):
 
 HEAL = table("cards('A H')", 1)
 NAMED = "A, H = TABLE = cards('A H'); held = H"
+SUITS = "RED, BLUE = levels((9, 0), (0, 9)); ICE = object(); FIRE = object(); "
 FOLLOWED = {
     "inserted": (HEAL, table("cards('A C H')", 2)),
     "another is removed": (HEAL, table("cards('H')", 0)),
@@ -81,10 +82,23 @@ FOLLOWED = {
     "enum members": (table("[Suit.A, Suit.B]", 1), table("[Suit.B, Suit.C]", 0)),
     "lambdas": (table("[lambda x: x + 1, lambda x: x - 1]", 1), table("[lambda x: x - 1, lambda x: x + 1]", 0)),
     "partials": (table("[partial(max, 1), partial(max, 2)]", 1), table("[partial(max, 2)]", 0)),
+    "copies edited, and a new card": (table("cards('H H A')", 1), table("cards('H2 H2 A C')", 1)),
+    "keys outrank shifted costs": (
+        table("dict(zip('xy', cards('H1 H2')))", "y"),
+        table("dict(zip('xy', cards('H2 H3')))", "y"),
+    ),
+    "suits": (SUITS + table("[Card(RED), Card(BLUE)]", 0), SUITS + table("[Card(BLUE), Card(RED)]", 1)),
+    "sentinels": (SUITS + table("[Card(ICE), Card(FIRE)]", 0), SUITS + table("[Card(FIRE), Card(ICE)]", 1)),
+    "another folder": (
+        "__file__ = '/old/model.py'; " + table("[Card('/old/a.png'), Card('/old/h.png')]", 1),
+        "__file__ = '/new/model.py'; " + table("[Card('/new/h.png'), Card('/new/a.png')]", 0),
+    ),
     "tuples": (table("[('A', 1), ('H', 1)]", 1), table("[('H', 1), ('A', 1)]", 0)),
 }
 CONFLICTS = {
     "moved and edited": (HEAL, table("cards('A C H2')", 2)),
+    "costs shifted or edited": (table("cards('H1 H2')", 1), table("cards('H2 H4 C')", 1)),
+    "reordered and renumbered": (table("[Card(0, 5), Card(1, 7)]", 0), table("[Card(0, 7), Card(1, 5)]", 1)),
     "removed": (table("cards('A H C')", 1), table("cards('A C N')", 2)),
     "replaced under a new name": (NAMED, "A, C = TABLE = cards('A C'); held = A"),
     "keys renumbered": (table("dict(enumerate(cards('A H')))", 1), table("dict(enumerate(cards('A C H')))", 2)),
@@ -166,14 +180,18 @@ def test_entries_that_cannot_be_distinguished_keep_their_indexes_with_a_warning(
 
 def test_the_record_keeps_its_stored_bytes(program):
     assert program(NAMED).save().constants.hex() == (
-        "82a1693a5441424c455b315d8581676d6f64656c3a48a1663a5441424c450146fa156a450ed9f580a1663a5441424c45"
-        "8284469bbcaea2d74e433ac1224371ba4f43df26d28446fa156a450ed9431571dd4371ba4f43df26d2"
+        "82a1693a5441424c455b315d8781676d6f64656c3a48a1663a5441424c450146fa156a450ed946e5d6b1539fbcf5f580a166"
+        "3a5441424c4558298284469bbcaea2d74e433ac1224371ba4f43df26d28446fa156a450ed9431571dd4371ba4f43df26d2"
     )
 
 
 @pytest.mark.parametrize(
     "record",
-    [b"\xff", encode([1, 2]), encode(Record({":TABLE[1]": Identity([], {":TABLE": -1}, b"", False, [])}, {}))],
+    [
+        b"\xff",
+        encode([1, 2]),
+        encode(Record({":TABLE[1]": Identity([], {":TABLE": -1}, b"", b"", False, False, [])}, {})),
+    ],
 )
 def test_a_forged_record_is_refused(program, record):
     game = program(HEAL)

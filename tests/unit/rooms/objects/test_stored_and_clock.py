@@ -6,8 +6,9 @@ from functools import partial
 
 import pytest
 
-from failover import UsageError
+from failover import UsageError, WrongVersion
 from failover.rooms import LocalRoom, room_clock, stored
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import schema_of
 from tests.unit.rooms.support.graphs import game_of, module_of
@@ -96,9 +97,28 @@ def test_saved_variables_follow_a_renamed_module_and_migrate_can_change_them(mod
         assert (renamed.Bullet.count, renamed.flying[-1], renamed.score) == (12, world.last, 7)
 
 
-def test_a_save_opens_with_a_warning_after_the_entry_is_removed(model, caplog):
+def test_a_module_that_has_imported_a_stored_list_sees_the_same_one(model, monkeypatch):
+    model.radar = module_of(monkeypatch, "from model import flying", "radar")
+    room, run = local(shooter(model))
+    run("world.seen = len(radar.flying)")
+    assert (room.state.seen, model.radar.flying) == (1, [])
+
+
+def test_a_saved_constant_keeps_its_identity_when_it_becomes_a_stored_variable(model):
+    room, run = local(shooter(model))
+    run("world.board = BOARD")
+    schema = schema_of(shooter(model, stored(model, "BOARD")))
+    with schema.reading(migrated(schema, room._room)) as world:
+        assert world.board is model.BOARD
+
+
+def test_only_a_new_version_drops_a_stored_variable(model, caplog):
     room, _ = local(shooter(model))
-    schema = schema_of(game_of(model))
+    outdated = game_of(model, stored(model), stored(model.Board, "count"))
+    with pytest.raises(WrongVersion, match=r"model\.Bullet\.count"):
+        migrated(schema_of(outdated), room._room)
+
+    schema = schema_of(game_of(model, version=2))
     assert schema.load(migrated(schema, room._room)).last.id == 1
     assert "dropped 'model.Bullet.count'" in caplog.text
 
@@ -107,6 +127,8 @@ CLOCKS = {
     "import time": "time.time()",
     "import time as clock": "clock.perf_counter_ns() / 1e9",
     "from time import monotonic": "monotonic()",
+    "import time; read = lambda clock=time.time: clock()": "read()",
+    "import time\nclass Fuse: read = time.time": "Fuse().read()",
     "import pygame": "pygame.time.get_ticks() / 1000",
     "from pygame import time": "time.get_ticks() / 1000",
     "import datetime": "(datetime.datetime.now() - datetime.datetime(2000, 1, 1)).total_seconds()",
@@ -141,6 +163,14 @@ def test_a_dataclass_takes_its_default_from_the_rooms_clock(monkeypatch):
     assert model.World().seconds > 1e9  # the program has not read a room yet
     assert vars(room.state) == {"seconds": 0, "moment": datetime.datetime(2000, 1, 1)}
     assert isinstance(room.state.moment, model.datetime)
+
+
+def test_readings_that_predate_the_rooms_clock_are_reported(monkeypatch, caplog):
+    model = module_of(monkeypatch, "import time; World = list; started = time.time()")
+    saved = schema_of(game_of(model)).store(RoomState(version=1, match=1), [model.started])
+    schema_of(game_of(model, room_clock(model))).state.prepare(saved)
+    assert "model.started holds the system's time" in caplog.text
+    assert "convert such readings in migrate" in caplog.text
 
 
 def test_mistaken_entries_are_explained(model):
