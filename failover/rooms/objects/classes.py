@@ -48,6 +48,11 @@ def is_dunder(name: str) -> bool:
     return name.startswith("__") and name.endswith("__")
 
 
+def is_hashable(cls: type) -> bool:
+    """Return whether a class itself can be a key, which a metaclass with its own `__eq__` prevents."""
+    return type(cls).__hash__ is not None
+
+
 def class_attribute(cls: type, name: str) -> Any:
     """Return what a class or its bases define under a name, or MISSING. No descriptor is called."""
     for base in cls.__mro__:

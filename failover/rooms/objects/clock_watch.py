@@ -64,9 +64,9 @@ class ClockWatch:
                 module = package if package in self._catalog.namespaces else self._modules[name]
                 entry = Suggester(self._game.__module__).room_clock(module)
                 self._notices.warn(
-                    f"{name} stores the result of {function}(), but that clock differs on the next host, keeps "
-                    "running during a pause, and ignores LocalRoom.advance; if the rules depend on it, use "
-                    f"ctx.time, or add {entry.text} to state_types{entry.imports_note()}"
+                    f"{name} calls {function}() and seems to store the result, but that clock differs on the "
+                    "next host, keeps running during a pause, and ignores LocalRoom.advance; if the rules depend "
+                    f"on it, use ctx.time, or add {entry.text} to state_types{entry.imports_note()}"
                 )
 
     def _on_event(self, frame: FrameType, event: str, function: Any) -> None:

@@ -81,7 +81,7 @@ class Constants:
     def _refresh(self, key: int) -> Snapshot:
         previous = self._latest.get(key) or self._original[key]
         current = self._latest[key] = previous.refreshed()
-        if current is not previous and current.media - previous.media:
+        if current.image_count > previous.image_count:
             # Code that loads an image often sets its size or its rectangle too, and may run during a call.
             self._drawing |= current.media | current.additions(previous)
         return current

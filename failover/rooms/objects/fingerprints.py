@@ -126,23 +126,32 @@ class Fingerprinter:
         return path
 
     def _digest_reference(self, constant: object) -> _Digest | None:
-        """Identify a constant by its contents, and also by its names if another one has the same contents."""
         if self._inner is None:
             return None
         cls = type(constant)
         if cls not in self._references:
-            names = defaultdict(list)
-            contents = {}
-            for name, value in self._catalog.named.items():
-                if type(value) is cls:
-                    names[id(value)].append(name.partition(":")[2])
-                    contents[id(value)] = self._inner.fingerprint(value).contents
-            counts = Counter(contents.values())
-            digests = self._references[cls] = {}
-            for key, data in contents.items():
-                stable_names = sorted({each for each in names[key] if not re.search(r"\[\d+\]$", each)})
-                digests[key] = _Digest(_hash(data, *stable_names) if counts[data] > 1 else data, is_label=True)
+            self._references[cls] = self._inner._identify_constants(cls)
         return self._references[cls][id(constant)]
+
+    def _identify_constants(self, cls: type) -> dict[int, _Digest]:
+        """Identify each constant of a class by its labels, or else its names, or else all of its contents."""
+        names = defaultdict(set)
+        fingerprints = {}
+        for name, value in self._catalog.named.items():
+            if type(value) is cls:
+                fingerprints[id(value)] = self.fingerprint(value)
+                if not is_numbered(name):
+                    names[id(value)].add(name.partition(":")[2])
+        family_sizes = Counter(each.family for each in fingerprints.values())
+        digests = {}
+        for key, fingerprint in fingerprints.items():
+            if fingerprint.labels and family_sizes[fingerprint.family] == 1:
+                digests[key] = _Digest(fingerprint.family, is_label=True)
+            elif names[key]:
+                digests[key] = _Digest(_hash(*sorted(names[key])), is_label=True)
+            else:
+                digests[key] = _Digest(fingerprint.contents, is_label=False)
+        return digests
 
     def _digest_object(self, value: Any, depth: int) -> _Digest | None:
         traits = self._traits_of(value, depth)
@@ -174,6 +183,11 @@ class Fingerprinter:
             else:
                 parts += enumerate(kind.items(value))
         return parts
+
+
+def is_numbered(name: str) -> bool:
+    """Return whether a stored name ends with an index, or with a key that may be one."""
+    return re.search(r"\[\d+\]$", name) is not None
 
 
 def _function_parts(function: types.FunctionType) -> list[tuple[Any, Any]]:

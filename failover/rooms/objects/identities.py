@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from failover import MalformedBytes
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.encoding import forms_in_untrusted, malformed
-from failover.rooms.objects.fingerprints import Fingerprint, Fingerprinter
+from failover.rooms.objects.fingerprints import Fingerprint, Fingerprinter, is_numbered
 from failover.rooms.objects.notices import Notices
 from failover.rooms.objects.tables import TableEdit
 from failover.rooms.values.conversion import Converter, Mismatch, decode_untrusted, encode
@@ -229,8 +229,12 @@ class Resolver:
                 return [self._catalog.tables[table][index]]
             if (is_in_place and new_index < 0) or edit.resembles_another(current.fingerprints[id(value)], index):
                 return []
-        is_elsewhere = saved.contents in current.by_contents or saved.contents in current.unlisted_contents
-        if saved.is_unique and is_elsewhere and current.fingerprints[id(value)].family != saved.family:
+        if saved.is_unique and saved.contents in current.unlisted_contents:
+            return []
+        # Balancing can give one constant the former numbers of another. Keys from `enumerate` prove nothing.
+        has_only_new_numbers = current.fingerprints[id(value)].family == saved.family
+        is_balanced = has_only_new_numbers and not all(map(is_numbered, saved.names))
+        if saved.is_unique and saved.contents in current.by_contents and not is_balanced:
             return []
         if has_lost_names and self._has_new_name(saved, value):
             return []

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from types import FunctionType, ModuleType
 from typing import Any
 
+from failover.rooms.objects.classes import is_hashable
 from failover.rooms.objects.libraries import is_installed
 
 MEDIA_PACKAGES = frozenset(("PIL", "arcade", "pygame", "pyglet", "pyxel", "tkinter"))
@@ -30,7 +31,8 @@ def holds_no_state(name: object) -> bool:
 def classes_in(module: ModuleType) -> list[type]:
     """Return the classes that a module defines at its top level."""
     values = list(vars(module).values())
-    return [each for each in values if issubclass(type(each), type) and each.__module__ == module.__name__]
+    found = [each for each in values if issubclass(type(each), type) and each.__module__ == module.__name__]
+    return list(filter(is_hashable, found))
 
 
 class GameModules:

@@ -37,6 +37,8 @@ def variables(catalog: Catalog, namespace: Any) -> dict[str, Any]:
     found = {}
     for name, value in list(vars(namespace).items()):
         cls: type = type(value)
+        if type(name) is not str or not classes.is_hashable(cls):
+            continue
         is_data = cls in ATOMS or issubclass(cls, enum.Enum) or inspected_kind(catalog, cls) is not None
         if is_data and cls is not MethodType and not classes.is_dunder(name) and name not in ignored:
             found[name] = value

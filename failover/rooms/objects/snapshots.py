@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import enum
 import types
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
@@ -17,7 +17,6 @@ from failover.rooms.objects.encoding import ATOMS
 from failover.rooms.objects.kinds import Kind
 from failover.rooms.objects.libraries import package_of
 from failover.rooms.objects.modules import MEDIA_PACKAGES, holds_no_state
-from failover.rooms.values.shapes import Mismatch
 
 START_VALUES = 500
 """How many of the values inside a variable count as its start."""
@@ -26,7 +25,7 @@ _MEDIA_DEPTH = 3
 _PYGAME_DATA = ("Rect", "FRect", "Vector2", "Vector3", "Color")
 
 Place = tuple[object, object]
-"""A class and an attribute, or `dict` and a key. Other items belong to the closest place that leads to them."""
+"""A class and an attribute, or a dict and a key. Other items belong to the closest place that leads to them."""
 
 
 class Part(NamedTuple):
@@ -38,6 +37,10 @@ class Part(NamedTuple):
     attributes: dict[str, Any]
     items: Sequence[Any]
 
+    def place_of(self, key: object) -> Place:
+        """Return the place of a key in this dict. The hash keeps the places in nested dicts flat."""
+        return hash(self.place), key
+
     def split(self, limit: int) -> tuple[dict[Place, Any], Sequence[Any]]:
         """Return the values that have places of their own, and the others among the first `limit` items."""
         placed: dict[Place, Any] = {(self.kind.cls, name): each for name, each in self.attributes.items()}
@@ -47,7 +50,7 @@ class Part(NamedTuple):
         others = []
         for key, value in zip(items[::2], items[1::2], strict=False):
             if type(key) is str or _is_media(value):
-                placed[dict, key] = value
+                placed[self.place_of(key)] = value
             else:
                 others += [key, value]
         return placed, others
@@ -63,12 +66,15 @@ class Snapshot:
     def __init__(self, catalog: Catalog, root: object, limit: int, *, enters_unlisted: bool = False) -> None:
         self.root = root
         self.parts: list[Part] = []
+        self.image_count = 0
         self._catalog = catalog
         self._limit = limit
         self._enters_unlisted = enters_unlisted
         # Python compares these two lists without running any bytecode, as long as their items are identical.
         self._containers: list[Any] = []
         self._copies: list[Any] = []
+        self._dicts: list[Any] = []
+        self._key_orders: list[list[Any]] = []
         self._others: list[Part] = []
         self._walk()
 
@@ -94,7 +100,9 @@ class Snapshot:
     def is_intact(self) -> bool:
         """Return quickly whether nothing has changed. After False, only `changes` shows if anything has."""
         try:
-            return self._containers == self._copies and all(map(_is_intact, self._others))
+            if self._containers != self._copies or list(map(list, self._dicts)) != self._key_orders:
+                return False
+            return all(map(_is_intact, self._others))
         except Exception:  # a new value's `__eq__` can raise anything
             return False
 
@@ -126,12 +134,13 @@ class Snapshot:
         queue: list[tuple[Any, Place]] = [(self.root, (None, ""))]
         for value, place in queue:
             cls = type(value)
-            if cls in ATOMS or id(value) in seen:
+            if not classes.is_hashable(cls) or cls in ATOMS or id(value) in seen:
                 continue
             if self._enters_unlisted and len(seen) > START_VALUES and _is_frozen(cls):
                 continue  # a lookup table, which would take seconds to copy
             kind = self._kind_of(value)
             if kind is None:
+                self.image_count += _is_media(value)
                 continue
             seen.add(id(value))
             is_copied = self._copy_for_comparison(value, kind)  # first, in case another thread changes it now
@@ -167,6 +176,9 @@ class Snapshot:
             return True
         if kind.cls in (list, dict, set, defaultdict):
             container = value
+            if isinstance(value, dict) and len(value) <= START_VALUES:  # `==` ignores the order
+                self._dicts.append(value)
+                self._key_orders.append(list(value))
         elif kind.codec is None and kind.dict_of is not None and not kind.slots:
             container = kind.dict_of(value)
         else:
@@ -178,13 +190,17 @@ class Snapshot:
     @cached_property
     def _tokens(self) -> dict[Place, list[object]]:
         tokens: dict[Place, list[object]] = defaultdict(list)
+        ordinals: Counter[Place] = Counter()
         tokens[None, ""].append(self._token(self.root))
         for part in self.parts:
             placed, others = part.split(self._limit)
             unseen = max(0, len(part.items) - self._limit)
             tokens[part.place] += [part.kind.name, len(others) + unseen, *map(self._token, others)]
-            for place, value in placed.items():
+            ordinals[part.place] += 1
+            for position, (place, value) in enumerate(placed.items()):
                 tokens[place].append(self._token(value))
+                if part.kind.cls is dict:  # a key can move to another dict in the same list, or within its own
+                    tokens[place] += [ordinals[part.place], position]
         return tokens
 
     def _token(self, value: Any) -> object:
@@ -193,7 +209,9 @@ class Snapshot:
             return value.hex()  # NaN differs from itself
         if self._enters_unlisted and issubclass(type(value), enum.Enum):
             return value._name_
-        return value if type(value) in ATOMS else self._catalog.constants.get(id(value))
+        if classes.is_hashable(type(value)) and type(value) in ATOMS:
+            return value
+        return self._catalog.constants.get(id(value))
 
 
 def inspected_kind(catalog: Catalog, cls: type) -> Kind | None:
@@ -204,7 +222,7 @@ def inspected_kind(catalog: Catalog, cls: type) -> Kind | None:
 @lru_cache(maxsize=4096)
 def _unlisted_kind(catalog: Catalog, cls: type) -> Kind | None:
     if cls.__module__ == "pygame.sprite" or not holds_no_state(cls.__module__):
-        with suppress(Mismatch):
+        with suppress(Exception):  # a metaclass can raise anything
             return catalog.new_kind(cls)
     return None
 
@@ -264,7 +282,7 @@ def _restore(part: Part, keep: Collection[Place]) -> None:
     if kind.codec is None or place in keep:
         return
     if kind.cls is dict:
-        kept = {key: each for key, each in value.items() if (dict, key) in keep}
+        kept = {key: each for key, each in value.items() if part.place_of(key) in keep}
         items = [*items, *chain.from_iterable(kept.items())]
     if kind.codec.fill is not None:
         kind.codec.fill(value, items)

@@ -7,7 +7,7 @@ afterward, so a failed call leaves nothing behind, and several rooms can share o
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from types import ModuleType
@@ -37,22 +37,22 @@ class StoredVariables:
     def __init__(self, catalog: Catalog, game: type) -> None:
         self._places: dict[str, tuple[Any, str]] = {}
         """The owner and the name of each variable, by its stored name."""
+        self._whole_owners: set[str] = set()
+        """The prefixes of the entries without names. Their variables can differ between two runs of a program."""
         for entry in catalog.stored:
             owner = entry.owner
             prefix = classes.stored_name(owner) if isinstance(owner, type) else classes.module_name(owner.__name__)
+            prefix = prefix.replace(":", ".")
+            if not entry.names:
+                self._whole_owners.add(prefix)
             names = entry.names or [name for name in variables(catalog, owner) if not name.isupper()]
             for name in names:
-                self._places[f"{prefix.replace(':', '.')}.{name}"] = owner, name
+                self._places[f"{prefix}.{name}"] = owner, name
         self.names = tuple(sorted(self._places))
         modules = GameModules([game, *catalog.namespaces]).own if self._places else {}
         self._owner_names = {each.__name__.rpartition(".")[2] for each in namespaces_in(modules)}
-        self._importers: dict[str, list[ModuleType]] = {}
-        """The modules that hold a variable's object through `from model import bullets`."""
-        for key, value in self.current().items():
-            _, name = self._places[key]
-            if type(value) not in ATOMS and type(value) is not tuple and id(value) not in catalog.constants:
-                holders = [each for each in modules.values() if vars(each).get(name) is value]
-                self._importers[key] = [each for each in holders if (each, name) not in self._places.values()]
+        self._aliases = self._find_aliases(catalog, modules.values())
+        """The stored name for each other global with the same object, as after `from model import bullets`."""
 
     def __bool__(self) -> bool:
         return bool(self._places)
@@ -62,9 +62,11 @@ class StoredVariables:
         with _LOCK:
             return {key: vars(owner)[name] for key, (owner, name) in self._places.items() if name in vars(owner)}
 
-    def lacks_any(self, values: dict[str, Any]) -> bool:
-        """Return whether stored values omit a variable, for example because it was declared after the save."""
-        return len(values) < len(self._places) and not self.current().keys() <= values.keys()
+    def lacking(self, values: dict[str, Any]) -> list[str]:
+        """Return the variables that stored values omit, for example because they were declared after the save."""
+        if self._places.keys() <= values.keys():
+            return []
+        return sorted(self.current().keys() - values.keys())
 
     def match_untrusted(self, saved: dict[str, Any], on_drop: Callable[[str], None] | None) -> dict[str, Any]:
         """Return saved values under today's names. Without `on_drop`, raise Mismatch instead of dropping one."""
@@ -75,6 +77,8 @@ class StoredVariables:
                 values[renamed[0]] = saved[key]
             elif on_drop is not None:
                 on_drop(f"{key!r:.80}")
+            elif key.rpartition(".")[0] in self._whole_owners:
+                values[key] = saved[key]  # unused here, but kept for the next host
             else:
                 raise Unreadable(
                     f"holds the variable {key!r:.80}, which this program does not store; keep its stored(...) "
@@ -98,17 +102,38 @@ class StoredVariables:
             return
         with _LOCK:
             own = self.current()
+            given = whole.variables
+            unused = {key: value for key, value in given.items() if key not in self._places}
             try:
-                self._assign(whole.variables)
+                self._assign(given)
+                self._redirect_aliases(own, given)
                 yield
-                whole.variables = self.current()
+                whole.variables = self.current() | unused
             finally:
                 self._assign(own)
+                self._redirect_aliases(given, own)
+
+    def _find_aliases(self, catalog: Catalog, modules: Iterable[ModuleType]) -> dict[tuple[Any, str], str]:
+        keys = {}
+        for key, value in self.current().items():
+            if type(value) not in (*ATOMS, tuple) and id(value) not in catalog.constants:
+                keys[id(value)] = key
+        return {
+            (module, name): keys[id(value)]
+            for module in modules
+            for name, value in variables(catalog, module).items()
+            if id(value) in keys and (module, name) not in self._places.values()
+        }
+
+    def _redirect_aliases(self, old: dict[str, Any], new: dict[str, Any]) -> None:
+        """An alias that has been assigned something else is left alone, so a test reports it like any global."""
+        for (module, name), key in self._aliases.items():
+            if key in old and key in new and vars(module).get(name) is old[key]:
+                setattr(module, name, new[key])
 
     def _assign(self, values: dict[str, Any]) -> None:
         for key, (owner, name) in self._places.items():
             if key in values:
-                for each in (owner, *self._importers.get(key, ())):
-                    setattr(each, name, values[key])
+                setattr(owner, name, values[key])
             elif name in vars(owner):
                 delattr(owner, name)

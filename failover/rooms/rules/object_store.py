@@ -218,8 +218,14 @@ class ObjectStore:
 
     def _whole(self, loaded: Loaded, on_drop: OnDrop | None = None) -> WholeState:
         variables = self.variables.match_untrusted(loaded.variables, on_drop)
-        if not self.variables.lacks_any(variables):
+        lacking = self.variables.lacking(variables)
+        if not lacking:
             return WholeState(loaded.state, variables)
+        if on_drop is None:  # a new version can supply the values in `migrate`
+            self._notices.warn(
+                f"the room was stored without {', '.join(lacking)}, so this program's own values apply; when you "
+                "add stored(...), raise the game's version, so that no earlier program can be the host"
+            )
         own = self.variables.current()
         mutable = set(map(id, own.values())) - self._catalog.constants.keys()
         if mutable.isdisjoint(map(id, loaded.objects)):

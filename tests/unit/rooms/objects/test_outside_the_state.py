@@ -226,3 +226,25 @@ def test_drawing_code_keeps_only_its_own_keys_in_a_constant_dict(model):
     assert host.move("run", code="world.bag.append(orc)") is None
     assert "has changed" in host.move("run", code="orc['hp'] -= 1; orc['shadow'] = orc['image']")
     assert (orc["hp"], orc["frame"], orc["shadow"]) == (9, 1, orc["image"])
+
+
+@pytest.mark.parametrize("change", ["bags[1]['key'] = bags[0].pop('key')", "bags[0]['map'] = bags[0].pop('map')"])
+def test_moving_a_key_is_a_change(model, change):
+    model.bags = [{"map": 1, "key": 1}, {"map": 1}]
+    with pytest.raises(UsageError, match=r"model\.bags has changed"):
+        play(model, change)
+
+
+def test_an_image_can_be_attached_together_with_other_data(model):
+    host = Driver(game_of(model))
+    assert host.move("run", code="GRASS.frames = [(pygame.Surface((1, 1)), 100)]") is None
+
+
+@pytest.mark.parametrize("method", ["__eq__", "__getattr__"])
+def test_a_class_that_resists_inspection_does_not_stop_the_game(model, method):
+    def fail(cls, other):
+        raise KeyError(other)
+
+    odd = type("Meta", (type,), {method: fail})("Odd", (), {"__module__": "store"})
+    vars(model.store).update(Odd=odd, odd=odd(), odds=[odd()])
+    assert play(model, "world.turn = 1").state.turn == 1

@@ -73,7 +73,10 @@ FOLLOWED = {
     "equal cards": (table("cards('H H A')", 1), table("cards('C H H A')", 2)),
     "numbers reordered": (table("levels(1, 2)", 1), table("levels(2, 1)", 0)),
     "numbers made equal": (table("levels(1, 2)", 0), table("levels(2, 2)", 0)),
-    "key outranks numbers": (table("dict(enumerate(levels(1, 2)))", 1), table("dict(enumerate(levels(2, 1)))", 1)),
+    "key outranks numbers": (
+        table("dict(zip('xy', levels(1, 2)))", "y"),
+        table("dict(zip('xy', levels(2, 1)))", "y"),
+    ),
     "name outranks numbers": ("A, B = TABLE = levels(1, 2); held = B", "A, B = TABLE = levels(2, 1); held = B"),
     "named, moved and edited": (NAMED, "A, C, H = TABLE = cards('A C H2'); held = H"),
     "renamed": ("held = H = Card('H')", "held = CURE = Card('H')"),
@@ -93,12 +96,22 @@ FOLLOWED = {
         "__file__ = '/old/model.py'; " + table("[Card('/old/a.png'), Card('/old/h.png')]", 1),
         "__file__ = '/new/model.py'; " + table("[Card('/new/h.png'), Card('/new/a.png')]", 0),
     ),
+    "its constant edited": (
+        "A, B = levels(1, 2); " + table("[Card(A), Card(B)]", 1),
+        "A, B = levels(2, 4); " + table("[Card(A), Card(B)]", 1),
+    ),
     "tuples": (table("[('A', 1), ('H', 1)]", 1), table("[('H', 1), ('A', 1)]", 0)),
 }
 CONFLICTS = {
     "moved and edited": (HEAL, table("cards('A C H2')", 2)),
     "costs shifted or edited": (table("cards('H1 H2')", 1), table("cards('H2 H4 C')", 1)),
     "reordered and renumbered": (table("[Card(0, 5), Card(1, 7)]", 0), table("[Card(0, 7), Card(1, 5)]", 1)),
+    "numbered keys reordered": (
+        table("dict(enumerate(levels(1, 2)))", 1),
+        table("dict(enumerate(levels(2, 1)))", 0),
+    ),
+    "alias among similar globals": ("x = levels(1, 2); FIRST = held = x[1]", "FIRST, held = x = levels(1, 2)"),
+    "fewer copies": (table("cards('H H A')", 1), table("cards('H A A')", 0)),
     "removed": (table("cards('A H C')", 1), table("cards('A C N')", 2)),
     "replaced under a new name": (NAMED, "A, C = TABLE = cards('A C'); held = A"),
     "keys renumbered": (table("dict(enumerate(cards('A H')))", 1), table("dict(enumerate(cards('A C H')))", 2)),

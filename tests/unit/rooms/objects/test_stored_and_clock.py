@@ -102,6 +102,20 @@ def test_a_module_that_has_imported_a_stored_list_sees_the_same_one(model, monke
     room, run = local(shooter(model))
     run("world.seen = len(radar.flying)")
     assert (room.state.seen, model.radar.flying) == (1, [])
+    with pytest.warns(match=r'add stored\(radar, "flying"\)'):
+        run("radar.flying = [1]")
+
+
+def test_a_whole_modules_variables_may_differ_between_runs(model, caplog):
+    model.font = None
+    room, _ = local(shooter(model))
+    del model.font
+    model.score = 0
+    schema = schema_of(shooter(model))
+    saved = migrated(schema, room._room)
+    data, _ = schema.state.edit(saved, lambda world: None)
+    assert "model.font" in schema.load_whole(schema.with_state(saved, data)).variables
+    assert "stored without model.score" in caplog.text
 
 
 def test_a_saved_constant_keeps_its_identity_when_it_becomes_a_stored_variable(model):
