@@ -65,8 +65,11 @@ class TableEdit:
             return False
         old = self.old[index]
         new = self.new[index]
-        if new.family != old.family and new in self.old:  # the table has one more copy of another entry
-            return False
+        if new.family != old.family:
+            is_extra_copy = new in self.old
+            has_new_neighbors = any((at < index) != (to < index) for at, to in self.unchanged.items())
+            if is_extra_copy or has_new_neighbors:
+                return False
         rivals = [old.similarity(self.new[at]) for at in self._appeared if self.new[at] != new]
         rivals += [new.similarity(self.old[at]) for at in self._vanished if self.old[at] != old]
         if not rivals:

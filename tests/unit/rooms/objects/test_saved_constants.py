@@ -112,6 +112,7 @@ CONFLICTS = {
     ),
     "alias among similar globals": ("x = levels(1, 2); FIRST = held = x[1]", "FIRST, held = x = levels(1, 2)"),
     "fewer copies": (table("cards('H H A')", 1), table("cards('H A A')", 0)),
+    "removed, and others inserted": (table("cards('A H')", 1), table("cards('N N A')", 0)),
     "removed": (table("cards('A H C')", 1), table("cards('A C N')", 2)),
     "replaced under a new name": (NAMED, "A, C = TABLE = cards('A C'); held = A"),
     "keys renumbered": (table("dict(enumerate(cards('A H')))", 1), table("dict(enumerate(cards('A C H')))", 2)),
