@@ -22,6 +22,7 @@ This package is the low-level API, for your own state machine. Use `open_member`
     machines/          built-in state machines: a dictionary and a message queue
     http/              an HTTP server, and a member's HTTP API and status page
     rooms/             games with a lobby, seats, timers and saved matches
+    hosting/           host migration for a game that keeps its own server
     testing/           a simulator and checkers for testing your game
     service/           runs a command on one of several computers
     sidecar/           a member in a separate process, for games in other languages

@@ -15,5 +15,6 @@ components.py      creates the components from these subpackages for one member
 dispatcher.py      routes the engine's output to those components
 status.py          builds the report that `Member.status()` returns
 group_members.py   admits and removes the computers of a `Group`
+member_internals.py   the paths and the choice of host, for `failover.hosting`
 node.py            starts and stops the member's tasks
 """

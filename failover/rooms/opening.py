@@ -18,7 +18,7 @@ from failover.rooms import tryout
 from failover.rooms.game import Game, Live, Lobby, Player
 from failover.rooms.reply import is_in_trio
 from failover.rooms.room import Room, View
-from failover.rooms.rules.schema import schema_of
+from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session import log_filter
 from failover.rooms.session.options import RoomOptions
@@ -72,8 +72,8 @@ def create_room(
             as in "192.168.1.5:8350" or "https://party.example.org". `guest_proxy` is the IP address or network of
             a reverse proxy whose `X-Forwarded-For` header is trusted, or a list of them.
     """
-    return _open_in_thread(
-        _room_options(game, None, name=name, listed=listed, plays=plays, relay=relay, network=options)
+    return open_in_thread(
+        room_options(schema_of(game), None, name=name, listed=listed, plays=plays, relay=relay, network=options)
     )
 
 
@@ -109,7 +109,9 @@ def join_room(
     """
     if not isinstance(code, str):
         raise UsageError(f"code must be a room's code or ticket, got {code!r}")
-    return _open_in_thread(_room_options(game, code, name=name, plays=plays, relay=relay, network=options))
+    return open_in_thread(
+        room_options(schema_of(game), code, name=name, plays=plays, relay=relay, network=options)
+    )
 
 
 def resume_room(
@@ -134,7 +136,9 @@ def resume_room(
     if not isinstance(saved, SavedRoom):
         raise UsageError(f"saved must be an item from saved_rooms(), got {saved!r}")
     plays = options.pop("plays", True)
-    return _open_in_thread(_room_options(game, saved, name=saved.name, plays=plays, relay=relay, network=options))
+    return open_in_thread(
+        room_options(schema_of(game), saved, name=saved.name, plays=plays, relay=relay, network=options)
+    )
 
 
 @asynccontextmanager
@@ -153,17 +157,11 @@ async def open_room(
     This creates a room if `code` is None, joins one if it is a string, and resumes one if it is a `SavedRoom`. See
     `create_room` and `join_room` for the other arguments and the errors.
     """
-    wanted = _room_options(game, code, name=name, listed=listed, plays=plays, relay=relay, network=options)
-    if is_in_trio():
-        async with _open_session(wanted) as session:
-            yield Room(wanted.schema, session.link, session.request_close)
-        return
-    thread = _start_thread(wanted)
-    try:
-        yield await thread.opened
-    finally:
-        thread.cancel()
-        await thread.ended
+    wanted = room_options(
+        schema_of(game), code, name=name, listed=listed, plays=plays, relay=relay, network=options
+    )
+    async with open_async(wanted) as room:
+        yield room
 
 
 def list_rooms(game: type[Game[Any]], seconds: float = 1.0) -> tuple[ListedGame, ...]:
@@ -177,8 +175,8 @@ def list_rooms(game: type[Game[Any]], seconds: float = 1.0) -> tuple[ListedGame,
     return trio.run(partial(failover.listed_games, within_s=seconds, application_id=schema_of(game).game.id))
 
 
-def _room_options(
-    game: type[Any],
+def room_options(
+    schema: Schema,
     target: str | SavedRoom | None,
     *,
     name: str,
@@ -187,12 +185,13 @@ def _room_options(
     relay: str | Sequence[str] | None,
     network: dict[str, Any],
 ) -> RoomOptions:
+    """Check and collect the arguments of the functions that open a room."""
     if not isinstance(target, str | SavedRoom | None):
         raise UsageError(f"code must be a room's code or ticket, a saved room, or None, got {target!r}")
     if isinstance(target, SavedRoom):
         name = target.name
     return RoomOptions(
-        schema=schema_of(game),
+        schema=schema,
         target=target,
         name=name,
         listed=listed and target is None,
@@ -227,7 +226,23 @@ def _start_thread(options: RoomOptions) -> LoopThread[Room[Any]]:
     return thread
 
 
-def _open_in_thread(options: RoomOptions) -> Room[Any]:
+@asynccontextmanager
+async def open_async(options: RoomOptions) -> AsyncIterator[Room[Any]]:
+    """Open a room in the caller's trio loop, or under asyncio, in a background thread."""
+    if is_in_trio():
+        async with _open_session(options) as session:
+            yield Room(options.schema, session.link, session.request_close)
+        return
+    thread = _start_thread(options)
+    try:
+        yield await thread.opened
+    finally:
+        thread.cancel()
+        await thread.ended
+
+
+def open_in_thread(options: RoomOptions) -> Room[Any]:
+    """Open a room in a background thread, and block until it is open."""
     thread = _start_thread(options)
     try:
         return thread.wait_until_open()

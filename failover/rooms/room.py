@@ -37,6 +37,7 @@ from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch
 
 View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
+_Event = TypeVar("_Event")
 
 
 class Room(Generic[View, Lobby, Live]):
@@ -82,7 +83,7 @@ class Room(Generic[View, Lobby, Live]):
 
     def events(self) -> AsyncIterator[RoomEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
-        return _Events(self._take_events, self._link, self._unread)
+        return EventIterator(self._take_events, self._link, self._unread)
 
     @property
     def view(self) -> View | None:
@@ -532,10 +533,10 @@ class Room(Generic[View, Lobby, Live]):
         return [*events, *notices, *state_changed]
 
 
-class _Events:
+class EventIterator(Generic[_Event]):
     """The iterator that `Room.events` returns. Unlike an async generator, it can be abandoned safely."""
 
-    def __init__(self, take: Callable[[], list[RoomEvent]], link: Link, unread: deque[RoomEvent]) -> None:
+    def __init__(self, take: Callable[[], list[_Event]], link: Link, unread: deque[_Event]) -> None:
         self._take = take
         self._link = link
         self._unread = unread
@@ -543,7 +544,7 @@ class _Events:
     def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> RoomEvent:
+    async def __anext__(self) -> _Event:
         while not self._unread:
             change = self._link.notifier.next_change()
             is_closed = self._link.notifier.is_closed

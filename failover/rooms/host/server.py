@@ -20,7 +20,7 @@ async def serve(
     schema: Schema,
     host: Host[RoomView],
     proposer: CommandRunner,
-    timekeepers: Iterable[Callable[[], Awaitable[None]]],
+    tasks: Iterable[Callable[[], Awaitable[None]]],
     on_misfit: Callable[[WrongVersion], None],
     on_bug: OnBug,
     call: InThread,
@@ -36,8 +36,8 @@ async def serve(
         await trio.sleep_forever()
     async with trio.open_nursery() as nursery:
         nursery.start_soon(_watch_presence, proposer)
-        for keep_time in timekeepers:
-            nursery.start_soon(keep_time)
+        for task in tasks:
+            nursery.start_soon(task)
         nursery.start_soon(run_during_matches, schema, host, proposer, on_bug, call)
         async for request in host.requests():
             await proposer.answer(request)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import defaultdict
+from collections.abc import Iterable
 from itertools import combinations, islice
 from typing import Any, NamedTuple
 
@@ -56,11 +57,12 @@ class GlobalObjects:
         kinds = {type(each) for each in self._catalog.named.values()}.intersection(self._catalog.namespaces)
         return [each.value for each in self._objects.values() if type(each.value) in kinds]
 
-    def check(self, objects: dict[int, Any]) -> bool:
+    def check(self, objects: dict[int, Any], reassigned: Iterable[object] = ()) -> bool:
         """Return whether the host must reload a state with these objects, so that it cannot change a global.
 
-        Warns about the objects whose copies will not equal them.
+        Warns about the objects whose copies will not equal them, except for the `reassigned` globals.
         """
+        self._reported |= self._objects.keys() & map(id, reassigned)
         shared = [self._objects[key] for key in self._objects.keys() & objects.keys()]
         kept_roots = set()
         for each in shared:

@@ -113,6 +113,14 @@ class StoredVariables:
                 self._assign(own)
                 self._redirect_aliases(given, own)
 
+    def adopt(self, values: dict[str, Any]) -> dict[str, Any]:
+        """Give the variables these values for good. Return those for which this program has no variable."""
+        with _LOCK:
+            own = self.current()
+            self._assign(values)
+            self._redirect_aliases(own, values)
+        return {key: value for key, value in values.items() if key not in self._places}
+
     def _find_aliases(self, catalog: Catalog, modules: Iterable[ModuleType]) -> dict[tuple[Any, str], str]:
         keys = {}
         for key, value in self.current().items():

@@ -169,6 +169,16 @@ class BotMove:
     move: Move
 
 
+@dataclass(frozen=True)
+class Save:
+    """Replaces the game's state, for `failover.hosting`. The answer's value is whether that has changed it.
+
+    It is never sent. Its encoding omits the state, and only marks a change as play.
+    """
+
+    state: bytes
+
+
 # --- from a gateway ---
 
 
@@ -231,7 +241,7 @@ class Malformed:
 OwnerCommand = Start | ListRoom | AddBot | RemoveBot | Ban | AnswerClaim
 PlayerCommand = Move | Ready | Watch | WatcherTick | AnnounceGateway | Leave | Outdated | OwnerCommand
 """The commands whose sender must be in the room."""
-HostCommand = Members | Enter | Absent | Expire | BotMove
+HostCommand = Members | Enter | Absent | Expire | BotMove | Save
 Command = PlayerCommand | HostCommand | Batch | Tick | GuestJoin | GuestCall | Malformed
 
 _PEOPLE = Converter(tuple[Presence, ...], "members")
@@ -300,6 +310,8 @@ def _to_plain(command: Command) -> list[object]:  # noqa: PLR0912  # one branch 
             return ["expire", command.key]
         case BotMove():
             return ["bot", command.seat, *_move_fields(command.move)]
+        case Save():
+            return ["save"]
         case AnnounceGateway():
             return ["gateway", command.addresses, command.public_id, command.guest_code]
         case GuestJoin():

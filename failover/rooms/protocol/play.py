@@ -19,8 +19,10 @@ from failover.rooms.protocol.state import RoomState
 
 
 def record_of(command: Command, answer: Answer) -> object:
-    """Return `Change.moves`: the encoding of a single move, the list of a batch's moves that were run, or b""."""
+    """Return `Change.moves`: the encoding of a move or a save, the list of a batch's moves that ran, or b""."""
     if isinstance(command, commands.Move) or is_guest_move(command):
+        return commands.encode_command(command)
+    if isinstance(command, commands.Save) and answer.outcome.value:
         return commands.encode_command(command)
     if isinstance(command, commands.Batch) and answer.outcome.error is None:
         count = len(answers.batch_outcomes(answer.outcome))

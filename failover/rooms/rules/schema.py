@@ -119,11 +119,18 @@ class Message:
 class Schema:
     """Everything that a room needs to know about a game. Use `schema_of` to get one."""
 
-    def __init__(self, kind: type[Game[Any]], is_legacy: bool = False, *, is_strict: bool = False) -> None:
+    def __init__(
+        self,
+        kind: type[Game[Any]],
+        is_legacy: bool = False,
+        *,
+        is_strict: bool = False,
+        object_store: type[ObjectStore] = ObjectStore,
+    ) -> None:
         _check_attributes(kind)
         self._is_legacy = is_legacy
         self.game = kind()
-        self.state = _new_store(kind, is_legacy, is_strict)
+        self.state = _new_store(kind, is_legacy, is_strict, object_store)
         lobby_type = _declared_type(kind, "lobby_type")
         self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
         self.event = Message(kind, "event_type", "event", PAYLOAD_MAX)
@@ -297,14 +304,16 @@ def _check_tick(name: str, function: Callable[..., Any]) -> None:
     )
 
 
-def _new_store(kind: type[Game[Any]], is_legacy: bool, is_strict: bool) -> AnnotatedStore | ObjectStore:
+def _new_store(
+    kind: type[Game[Any]], is_legacy: bool, is_strict: bool, object_store: type[ObjectStore]
+) -> AnnotatedStore | ObjectStore:
     annotation = _state_type(kind)
     entries = listed_types(kind)
     if entries is None:
         return AnnotatedStore(kind, annotation, is_legacy=is_legacy)
     if is_legacy:
         return annotated_store_for(kind, annotation, is_legacy=True)
-    return ObjectStore(kind, annotation, entries, is_strict=is_strict)
+    return object_store(kind, annotation, entries, is_strict=is_strict)
 
 
 def _state_type(kind: type[Game[Any]]) -> Any:

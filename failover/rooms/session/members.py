@@ -40,6 +40,8 @@ async def open_room_member(
     )
     member = await stack.enter_async_context(opening)
     link.attach(member)
+    if options.own_server is not None:
+        options.own_server.attach(member, link, options)
     return member
 
 
@@ -50,9 +52,11 @@ async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) ->
     live = partial(link.live.latest, host.id)
     proposer = Proposer(options.schema, host, log, live, is_resuming=link.publisher.latest is None)
     runner: CommandRunner = proposer
-    timekeepers: list[Callable[[], Awaitable[None]]] = [partial(keep_time, host, proposer)]
+    tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, host, proposer)]
     if needs_legacy_proposer(host):
         legacy = LegacyProposer(host, proposer)
         runner = legacy
-        timekeepers.append(legacy.keep_time)
-    await serve(options.schema, host, runner, timekeepers, link.on_misfit, runtime.on_bug, runtime.run_in_thread)
+        tasks.append(legacy.keep_time)
+    if options.own_server is not None:
+        tasks.append(partial(options.own_server.serve, link, host, proposer))
+    await serve(options.schema, host, runner, tasks, link.on_misfit, runtime.on_bug, runtime.run_in_thread)

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any
+from typing import Any, Protocol
 
 import failover
 from failover.rooms import codes
+from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.player.link import Link
+from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session.log_filter import filtering_disk_callbacks
@@ -19,6 +22,25 @@ BLOCKED_MAX_S = 30.0
 LOOP_TIMING: dict[str, Any] = {"snapshot_entries": 300, "kept_entries": 300, "snapshot_replay_s": 0.2}
 """A loop soon logs far more than its state holds, so a returning player is better served by a snapshot."""
 _GATEWAY_OPTIONS = ("guest_bind", "guest_port", "guest_url", "guest_proxy")
+
+
+class OwnServer(Protocol):
+    """The calls with which a session runs `failover.hosting`. All are made in the member's trio loop."""
+
+    def attach(self, member: failover.Member[RoomView], link: Link, options: RoomOptions) -> None:
+        """Switch to a newly opened member, before `run` and before any of its events."""
+
+    def on_event(self, event: failover.Event) -> None:
+        """Handle one of the member's events."""
+
+    async def run(self) -> None:
+        """Run until the member stops."""
+
+    async def serve(self, link: Link, host: failover.Host[RoomView], proposer: CommandRunner) -> None:
+        """Run while the member is the host. The state fits this program, but `attach` may be yet to come."""
+
+    async def finish(self) -> None:
+        """Complete the pending work, because the room is closing."""
 
 
 @dataclass(frozen=True)
@@ -34,6 +56,7 @@ class RoomOptions:
     network: dict[str, Any]
     """The remaining keyword arguments, for `open_member` and for the gateway."""
     runtime: Runtime = Runtime()
+    own_server: OwnServer | None = None
 
     @property
     def code(self) -> str | None:
@@ -51,7 +74,7 @@ class RoomOptions:
         """Return the keyword arguments for `open_member`."""
         options = {name: value for name, value in self.network.items() if name not in _GATEWAY_OPTIONS}
         options["settings"] = room_settings(options.get("settings"))
-        if self.schema.tick_rates:
+        if self.schema.tick_rates or self.own_server is not None:
             options["settings"] = _with_short_log(options["settings"])
         options["surroundings"] = filtering_disk_callbacks(self.surroundings)
         return options

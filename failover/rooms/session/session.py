@@ -231,6 +231,8 @@ class Session:
 
     def _on_event(self, event: failover.Event) -> None:
         self.link.on_event(event)
+        if self._options.own_server is not None:
+            self._options.own_server.on_event(event)
         if isinstance(event, failover.Stopped):
             self._stopped_by = event.error
             if isinstance(event.error, Superseded):
@@ -249,6 +251,8 @@ class Session:
             nursery.start_soon(self._run_link)
             if self._gateway is not None:
                 nursery.start_soon(self._gateway.run, member, link)
+            if self._options.own_server is not None:
+                nursery.start_soon(self._options.own_server.run)
             await self._close_requested.wait()
             with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
                 await self._depart(member)
@@ -264,6 +268,8 @@ class Session:
         """Give the pending calls some time to be answered, and then leave the cluster if the seat is not kept."""
         link = self.link
         with trio.move_on_after(CLOSE_TIMEOUT_S):
+            if self._options.own_server is not None:
+                await self._options.own_server.finish()
             await link.notifier.wait_until(lambda: link.outbox.is_empty or link.connectivity.paused)
         should_leave = departure.should_leave(self._options.schema, link, wants_to_leave=self._wants_to_leave)
         if should_leave and self._may_leave and await departure.leave(member):

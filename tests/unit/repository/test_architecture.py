@@ -14,6 +14,7 @@ from pathlib import PurePosixPath
 import pytest
 
 import failover
+import failover.hosting
 import failover.machines
 import failover.rooms
 import failover.testing
@@ -244,7 +245,7 @@ def undocumented(name: str, thing: object) -> Iterator[str]:
 
 
 def test_every_public_name_is_documented():
-    doors = (failover, failover.machines, failover.rooms, failover.testing)
+    doors = (failover, failover.hosting, failover.machines, failover.rooms, failover.testing)
     missing = [text for door in doors for name in door.__all__ for text in undocumented(name, getattr(door, name))]
     assert missing == []
 

@@ -14,7 +14,7 @@ from tests.unit.repository.support.syntax import parse, walk
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
     "failover": "ids errors logs inherited_files events encoding raft storage net state settings messages node"
-    " member member_thread witness __init__ machines http rooms testing service sidecar cli",
+    " member member_thread witness __init__ machines http rooms hosting testing service sidecar cli",
     "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
     " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
     " peer peers",
@@ -23,6 +23,7 @@ ORDERS = {
     " member_api",
     "failover.rooms": "game events reply failures codes values objects protocol rules player room host legacy"
     " machine guests saved session tryout opening local __init__",
+    "failover.hosting": "world period addresses locator availability coordinator handle opening __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",

@@ -1,0 +1,28 @@
+"""Host migration for a game that keeps its own server, sockets and protocol. Start with `share_hosting`.
+
+Underneath is a room whose state is the saved world, and whose rules do nothing. Its match starts with the first
+save. Each module imports only those listed above it:
+
+    world.py           the room's `Game`, and the encoding of the world
+    period.py          one period as host, and its pending saves
+    addresses.py       chooses the IPv4 addresses of a computer
+    locator.py         tracks where the host is, and when clients must reconnect
+    availability.py    moves the host role away from a program that cannot serve
+    coordinator.py     runs these parts in the room's session
+    handle.py          `Hosting`, which the program's threads use
+    opening.py         the functions that open and list games
+"""
+
+from failover.hosting.handle import Computer, Hosting, HostingEvent
+from failover.hosting.locator import HostUnavailable
+from failover.hosting.opening import open_hosting, saved_games, share_hosting
+
+__all__ = [
+    "Computer",
+    "HostUnavailable",
+    "Hosting",
+    "HostingEvent",
+    "open_hosting",
+    "saved_games",
+    "share_hosting",
+]

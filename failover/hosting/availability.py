@@ -1,0 +1,114 @@
+"""Moves the host role away from a program that has stopped polling or has resigned, if another one can serve.
+
+Such a program publishes its problem as its live value. The role thus never goes to a program that is known to be
+no better, and the other players can see what they are waiting for. All of this is policy, and cannot lose a save.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from failover import HostChanged, Member, NotHost
+from failover.encoding.displayed_text import displayed_title
+from failover.hosting.locator import HostUnavailable
+from failover.hosting.period import Period
+from failover.node.member_internals import MemberInternals
+from failover.rooms.player.link import Link
+from failover.rooms.protocol.view import RoomView
+
+STEP_S = 0.25
+"""The interval of `step`. Durations are counted in steps, because a frozen process cannot poll."""
+RETRY_S = 2.0
+"""How soon a program that has resigned gets the role again, if no other one can serve."""
+AVOID_S = 300.0
+"""For how long it remains the last choice, whatever its fitness."""
+PROBLEM_SIZE_MAX = 400
+_NOT_POLLING = "the game is not responding"
+_RECOVERED = b"\0"
+"""Unlike an empty live value, this one is repeated, so a lost datagram cannot leave a problem standing."""
+
+
+class Availability:
+    """Outlives a member that is reopened. Only the member's trio loop uses it."""
+
+    def __init__(self, poll_timeout_s: float) -> None:
+        self._poll_timeout_s = poll_timeout_s
+        self._polls = 0
+        self._idle_s = 0.0
+        self._has_lost_role = False
+        """Whether the current gap between two polls has cost this program the role."""
+        self._resignation = ""
+        self._since_resignation_s = AVOID_S
+        self._published = b""
+
+    @property
+    def is_last_choice(self) -> bool:
+        """Whether any other program would be a better host."""
+        return self._is_stalled or self._since_resignation_s < AVOID_S
+
+    @property
+    def _is_stalled(self) -> bool:
+        return self._idle_s >= self._poll_timeout_s
+
+    def on_resigned(self, reason: str, link: Link) -> None:
+        """Record that the program cannot serve now."""
+        self._resignation = reason
+        self._since_resignation_s = 0.0
+        self._publish(link)
+
+    def step(self, member: Member[RoomView], link: Link) -> None:
+        """Check whether the program has polled, and publish the result."""
+        self._since_resignation_s += STEP_S
+        if link.notifier.polls == self._polls:
+            self._idle_s += STEP_S
+            link.notifier.notify()  # a program that is waiting for events polls again, unless its loop is blocked
+        else:
+            self._polls = link.notifier.polls
+            self._idle_s = 0.0
+            if self._has_lost_role:  # a server that is slow to start would otherwise never get to run anywhere
+                self._has_lost_role = False
+                self._poll_timeout_s *= 2
+        if self.is_last_choice:
+            MemberInternals(member).avoid_hosting(4 * STEP_S)
+        self._publish(link)
+
+    async def review_role(self, period: Period, member: Member[RoomView], link: Link) -> None:
+        """On the host, pass the role on if the program cannot serve."""
+        if period.stop_reason:
+            await period.flush()
+            if not await _hand_over(member, link) and self._since_resignation_s >= RETRY_S:
+                MemberInternals(member).resign()  # another attempt needs a new epoch
+        elif self._is_stalled:
+            self._has_lost_role |= await _hand_over(member, link)
+        elif period.has_saved:
+            self._since_resignation_s = AVOID_S
+
+    def _publish(self, link: Link) -> None:
+        if self._is_stalled:
+            self._published = _NOT_POLLING.encode()
+        elif self._since_resignation_s < RETRY_S:
+            self._published = self._resignation.encode(errors="replace")[:PROBLEM_SIZE_MAX]
+        elif self._published:
+            self._published = _RECOVERED
+        link.live.publish(self._published)
+
+
+def host_problem(host: HostChanged, link: Link) -> HostUnavailable | None:
+    """Return why the host's program is not serving, if it has published a reason."""
+    value = link.live.latest(link.id).get(host.host, b"")
+    if value in (b"", _RECOVERED) or (host.host == link.id and value == _NOT_POLLING.encode()):
+        return None
+    problem = displayed_title(value[:PROBLEM_SIZE_MAX].decode(errors="ignore")).rstrip(".")
+    reason = f"{host.name}'s computer cannot run the server: {problem}. Waiting for a computer that can."
+    return HostUnavailable(host.name, reason)
+
+
+async def _hand_over(member: Member[RoomView], link: Link) -> bool:
+    """Start a leadership transfer to the fittest program that can serve, and return whether there is one."""
+    problems = link.live.latest(link.id)
+    for successor in MemberInternals(member).next_hosts():
+        if problems.get(successor, b"") in (b"", _RECOVERED) and member.is_host:
+            with suppress(NotHost):  # it is unreachable or closing
+                await member.hand_over(successor)
+                return True
+    return False

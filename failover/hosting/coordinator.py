@@ -1,0 +1,125 @@
+"""Runs the parts of `failover.hosting` in a room's session, and holds what the program's threads read of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import NoReturn
+
+import trio
+
+import failover
+from failover import Host, Member
+from failover.hosting.availability import STEP_S, Availability, host_problem
+from failover.hosting.locator import Destination, HostUnavailable, Locator
+from failover.hosting.period import Period
+from failover.node.runtime.trio_tools import ki_protected
+from failover.raft.effects import StopReason
+from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.player.link import Link, LinkState
+from failover.rooms.protocol.view import RoomView, Signal
+from failover.rooms.session.options import RoomOptions
+
+SERVER_STOP_S = 0.25
+"""How long a handover waits for the program to close its server. The next host may need the same port."""
+SERVER_STOP_POLL_S = 0.005
+
+
+@ki_protected
+class Coordinator:
+    """The session's `OwnServer`. Any thread may read the public attributes."""
+
+    def __init__(self, poll_timeout_s: float) -> None:
+        self.availability = Availability(poll_timeout_s)
+        self.link: Link
+        self.locator: Locator
+        self.clock: Callable[[], float]
+        self.period: Period | None = None
+        """The latest period as host, which may have ended."""
+        self.served: Period | None = None
+        """The period for which the program may still be running a server. `Hosting` sets this."""
+        self.destination: Destination | None = None
+        self.problem: HostUnavailable | None = None
+        self._member: Member[RoomView]
+        self._role_changed = Signal()
+        self._is_closing = False
+
+    def resign(self, period: Period, reason: str) -> None:
+        """See `Hosting.resign`. Any thread may call this."""
+
+        def report() -> None:
+            self.availability.on_resigned(reason, self.link)
+            self._role_changed.notify()
+            self.link.notifier.notify()
+
+        period.stop(StopReason.HANDED_OVER.value)
+        self.link.notifier.run_soon(report)
+
+    def attach(self, member: Member[RoomView], link: Link, options: RoomOptions) -> None:
+        """See `OwnServer`."""
+        self._member = member
+        self._is_closing = False
+        self.link = link
+        self.clock = options.surroundings.clock
+        self.locator = Locator(member, self.clock, options.network.get("bind", "::"))
+
+    def on_event(self, event: failover.Event) -> None:
+        """See `OwnServer`."""
+        if isinstance(event, failover.StopHost) and self.period is not None and self.period.epoch == event.epoch:
+            self.period.end(event.reason)
+            self.link.notifier.notify()
+        self.locator.on_event(event)
+        self._publish()
+
+    async def run(self) -> None:
+        """See `OwnServer`."""
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self.locator.watch_networks)
+            while True:
+                await trio.sleep(STEP_S)
+                self.availability.step(self._member, self.link)
+                self._publish()
+                self._role_changed.notify()
+
+    async def serve(self, link: Link, host: Host[RoomView], proposer: CommandRunner) -> None:
+        """See `OwnServer`."""
+        await link.notifier.wait_until(lambda: link.state is LinkState.ENTERED)
+        if self._is_closing or link.notifier.is_closed:
+            return
+        period = self.period = Period(host)
+        link.notifier.notify()
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(period.commit_saves, proposer)
+                await self._review_role(period)
+        finally:
+            with trio.CancelScope(shield=True), trio.move_on_after(SERVER_STOP_S):
+                while self.served is period and not self._is_closing:  # noqa: ASYNC110  # set by another thread
+                    await trio.sleep(SERVER_STOP_POLL_S)
+            period.end(StopReason.CLOSED.value)  # unless `on_event` has had the exact reason
+            link.notifier.notify()
+
+    async def finish(self) -> None:
+        """See `OwnServer`."""
+        self._is_closing = True
+        if self.period is not None:
+            self.period.stop(StopReason.CLOSED.value)
+            await self.period.flush()
+
+    async def _review_role(self, period: Period) -> NoReturn:
+        while True:
+            await self._role_changed.wait()
+            if not self._is_closing:
+                with suppress(failover.Closed):
+                    await self.availability.review_role(period, self._member, self.link)
+
+    def _publish(self) -> None:
+        locator = self.locator
+        locator.update()
+        problem = locator.problem
+        if locator.destination is not None:
+            problem = host_problem(locator.destination.event, self.link)
+        if (locator.destination, problem) != (self.destination, self.problem):
+            self.destination = locator.destination
+            self.problem = problem
+            self.link.notifier.notify()

@@ -1,0 +1,319 @@
+"""`Hosting`: the handle of a program that has its own server."""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import AsyncIterator
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Self
+
+from failover import (
+    BecomeHost,
+    Epoch,
+    HostChanged,
+    MemberId,
+    NotHost,
+    Prompt,
+    StopHost,
+    UsageError,
+    WrongVersion,
+    fingerprint,
+    rooms,
+)
+from failover.hosting.coordinator import Coordinator
+from failover.hosting.locator import Destination, HostUnavailable
+from failover.hosting.period import Period, refused_save
+from failover.hosting.world import WorldStore
+from failover.logs import player_logger
+from failover.raft.effects import StopReason
+from failover.rooms import Reply, Room
+from failover.rooms.objects.clocks import show_clock
+from failover.rooms.room import EventIterator
+from failover.rooms.values.conversion import Mismatch
+
+log = player_logger()
+
+_RoomNotice = (
+    rooms.PlayerChanged
+    | rooms.Paused
+    | rooms.Resumed
+    | rooms.Split
+    | rooms.SplitEnded
+    | rooms.MovesDiscarded
+    | rooms.MoveRejected
+    | rooms.ReachChanged
+    | rooms.RoomClosed
+)
+HostingEvent = BecomeHost | StopHost | HostChanged | HostUnavailable | _RoomNotice
+"""Any event that `Hosting.poll` returns. Except for the first three, `str(event)` is a sentence for the player."""
+
+
+@dataclass(frozen=True)
+class Computer:
+    """A player's computer, as listed in `Hosting.computers`."""
+
+    player_id: str
+    """That computer's `Hosting.player_id`."""
+    name: str
+    """The player's name."""
+    is_connected: bool
+    """Whether the player is running the game and is reachable."""
+    addresses: tuple[str, ...]
+    """The computer's IPv4 addresses, with the most promising first."""
+
+
+class Hosting:
+    """This computer's part in hosting a game. `share_hosting` and `open_hosting` return one.
+
+    Poll in one thread. Any thread may call the other methods. Only `close`, `leave`, and `poll` with a timeout
+    wait for the network.
+    """
+
+    def __init__(self, room: Room[Any], coordinator: Coordinator, store: WorldStore) -> None:
+        self._room = room
+        self._coordinator = coordinator
+        self._link = coordinator.link
+        self._store = store
+        self._store_lock = threading.RLock()
+        """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
+        self._loaded: Period | None = None
+        self._unread: deque[HostingEvent] = deque()
+        self._is_prompt_used = False
+        self._logged: set[HostUnavailable] = set()
+
+        # What the events so far have reported. A poll reports the difference from the coordinator's values, so a
+        # slow reader skips whatever is already over.
+        self._period: Period | None = None
+        self._destination: Destination | None = None
+        self._problem: HostUnavailable | None = None
+        self._is_closed = False
+        show_clock(store.clocked, self._room_time)
+
+    def poll(self, timeout: float = 0.0) -> list[HostingEvent]:
+        """Return the events since the last call. Call it in every frame, or the host role moves on.
+
+        `BecomeHost` and `StopHost` alternate. `HostChanged` means that the client must connect to `host_address`.
+        It follows this computer's own `BecomeHost`, and is repeated after an outage or a change of address.
+
+        Args:
+            timeout: If there are no events, wait up to this many seconds for one.
+        """
+        deadline = self._coordinator.clock() + timeout
+        while True:
+            change = self._link.notifier.next_change() if timeout > 0 else None
+            events = self._take_events()
+            left_s = deadline - self._coordinator.clock()
+            if events or change is None or left_s <= 0:
+                return events
+            with suppress(TimeoutError):
+                change.result(min(left_s, threading.TIMEOUT_MAX))
+
+    def events(self) -> AsyncIterator[HostingEvent]:
+        """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
+        return EventIterator(self._take_events, self._link, self._unread)
+
+    def load(self) -> Any:
+        """Return a new copy of the saved world, or None if nothing was ever saved. Call it on each `BecomeHost`.
+
+        The world includes every save that was confirmed before that event, and this server's own saves since. The
+        call also assigns the variables that `stored` names.
+
+        Raises:
+            NotHost: The call is not between `BecomeHost` and `StopHost`, so the copy could be out of date.
+            WrongVersion: This program cannot read the save, which is left unchanged.
+        """
+        with self._store_lock:
+            period = self._period
+            if period is None:
+                raise NotHost("only the host has the latest world; call load() when poll() returns BecomeHost")
+            try:
+                world = None if period.world is None else self._store.restore(period.world)
+            except Mismatch as error:
+                raise WrongVersion(f"The saved world cannot be loaded: {error}. It is unchanged.") from error
+            self._loaded = period
+            return world
+
+    def save(self, world: object, epoch: Epoch) -> Reply[None]:
+        """Capture the world, and replicate its changes in the background. This suits every frame.
+
+        The reply completes once this save or a newer one is committed, so that every later host loads it. If this
+        server stops being the host first, the reply fails, and `StopHost` follows. The error is `NotHost` if the
+        save had no effect, or `OutcomeUnknown` if the next host may have it. A save is sent at once if the program
+        waits for its reply or checks it. Otherwise, ten are sent each second.
+
+        Args:
+            world: Plain data, bytes, or objects of the `state_types`. No other thread may change it meanwhile.
+            epoch: The `BecomeHost.epoch` for which this server was started.
+
+        Raises:
+            UsageError: The world cannot be stored or exceeds 10 MB, or this server has not called `load`.
+        """
+        if not isinstance(epoch, Epoch):
+            raise UsageError(f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}")
+        if world is None:
+            raise UsageError("cannot save None, which load() returns in a new game; create the world first")
+        with self._store_lock:
+            period = self._period
+            if period is None or period.epoch != epoch or period.stop_reason:
+                return refused_save()
+            if period.world is not None and self._loaded is not period:
+                raise UsageError(
+                    "this save would erase what earlier hosts have saved; call load() after each BecomeHost, and "
+                    "continue with its result"
+                )
+            self._loaded = period
+            return period.save(self._store.capture(world))
+
+    def resign(self, reason: object = "") -> None:
+        """Give up the host role, for example because the server's port is taken. `StopHost` follows.
+
+        Pending saves are committed first. If no other computer can serve, `BecomeHost` returns after two seconds.
+
+        Args:
+            reason: A string or an exception, which the waiting players see.
+        """
+        period = self._period
+        if period is not None and not period.stop_reason:
+            self._coordinator.resign(period, str(reason) or "the game has declined")
+
+    @property
+    def host_address(self) -> str | None:
+        """The host's IPv4 address as of the latest `HostChanged`, such as "192.168.1.5", or "127.0.0.1" on it.
+
+        It is None before the first such event, and while the game's sockets have no route to the host, as when
+        only a relay connects the two. The server may not be listening yet, so retry until it is.
+        """
+        destination = self._destination
+        return None if destination is None else destination.address
+
+    @property
+    def player_id(self) -> str:
+        """Identifies this player across hosts, addresses and restarts, until `leave`. It is not a secret."""
+        return fingerprint(self._link.id)
+
+    @property
+    def computers(self) -> tuple[Computer, ...]:
+        """Every computer that may become the host, including this one. It is empty until the game connects.
+
+        Send the addresses to clients that are not members, such as browsers, which can then try them in turn.
+        """
+        latest = self._link.publisher.latest
+        addresses = self._coordinator.locator.addresses
+        return tuple(
+            Computer(fingerprint(MemberId(each.id)), each.name, each.is_connected, addresses.get(each.id, ()))
+            for each in (latest.room.people if latest else ())
+        )
+
+    @property
+    def prompt(self) -> Prompt[Reply[None]] | None:
+        """Why the player is waiting, with any choices, or None. Draw it in every frame; see `Room.prompt`."""
+        self._is_prompt_used = True
+        prompt = self._room.prompt
+        problem = self._problem
+        if problem is not None and (prompt is None or not prompt.is_urgent):
+            return Prompt(problem.reason, prompt.choices if prompt else (), seconds_left=None, is_urgent=True)
+        return prompt
+
+    @property
+    def name(self) -> str:
+        """This player's name, which a saved game or `failover try` may have supplied."""
+        return self._link.name
+
+    @property
+    def code(self) -> str:
+        """The short code with which other players join; see `Room.code`."""
+        return self._room.code
+
+    @property
+    def ticket(self) -> str:
+        """A long invitation, which also works on networks that block the lookup of a code."""
+        return self._room.ticket
+
+    @property
+    def survives_crash(self) -> bool:
+        """Whether the game would continue if it crashed on any one computer; see `Room.survives_crash`."""
+        return self._room.survives_crash
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether this program has closed the game, or `poll` has returned `RoomClosed`, as after a kick."""
+        return self._is_closed
+
+    def kick(self, player: str) -> Reply[None]:
+        """Remove a player, given a name or a `player_id`. Only the first connected item of `computers` may."""
+        by_id = {fingerprint(MemberId(each.id)): each for each in self._room.players}
+        return self._room.kick(by_id.get(player, player))
+
+    def close(self) -> None:
+        """Commit the pending saves, hand over the host role, and disconnect. A `with` block does this for you.
+
+        Once the game has a save, the player keeps a copy, and can return with the same code and name.
+        """
+        self._is_closed = True
+        self._room.close()
+
+    def leave(self) -> None:
+        """Like `close`, but give up this player's place and saved copy for good."""
+        self._is_closed = True
+        self._room.leave()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _take_events(self) -> list[HostingEvent]:
+        self._coordinator.served = self._period  # the program has handled any earlier `StopHost`
+        notices = [each for each in self._room.poll() if isinstance(each, _RoomNotice)]
+        if notices and isinstance(notices[-1], rooms.RoomClosed):
+            self._is_closed = True
+        if self._is_closed:
+            self._problem = None
+            return [*self._stop_serving(), *notices]
+        events: list[HostingEvent] = []
+        period = self._coordinator.period
+        if period is not None and (period is not self._period or period.stop_reason):
+            events += self._stop_serving()
+            if not period.stop_reason and period.host.is_running():
+                self._period = self._coordinator.served = period
+                events.append(BecomeHost(period.epoch))
+        return [*events, *self._follow_host(), *notices]
+
+    def _stop_serving(self) -> list[StopHost]:
+        period, self._period = self._period, None
+        if period is None:
+            return []
+        return [StopHost(period.epoch, period.stop_reason or StopReason.CLOSED.value)]
+
+    def _follow_host(self) -> list[HostingEvent]:
+        events: list[HostingEvent] = []
+        destination = self._coordinator.destination
+        problem = self._coordinator.problem
+        if destination is None:
+            if problem is not None:
+                self._destination = None
+        elif destination is not self._destination and self._agrees_with_role(destination.event):
+            self._destination = destination
+            events.append(destination.event)
+        if problem is not None and problem != self._problem:
+            events.append(problem)
+            if not self._is_prompt_used and problem not in self._logged:
+                self._logged.add(problem)
+                log.warning("%s", problem)
+        self._problem = problem
+        return events
+
+    def _agrees_with_role(self, event: HostChanged) -> bool:
+        if self._period is None:
+            return event.host != self._link.id
+        return event.epoch == self._period.epoch
+
+    def _room_time(self) -> float:
+        """Return the time for `room_clock`. The host's is exact, so no saved reading lies in the future."""
+        period = self._period
+        if period is not None and period.host.is_running():
+            return period.host.time
+        return self._link.publisher.room_time() if self._link.publisher.latest else 0.0

@@ -1,0 +1,130 @@
+"""The functions that create, join, resume and list games with their own server."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import math
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from typing import Any
+
+from failover import UsageError
+from failover.hosting.coordinator import Coordinator
+from failover.hosting.handle import Hosting
+from failover.hosting.world import WorldStore, game_class
+from failover.rooms import Room, SavedRoom, saved_rooms, tryout
+from failover.rooms.objects.catalog import is_entry
+from failover.rooms.opening import open_async, open_in_thread, room_options
+from failover.rooms.rules.schema import Schema
+from failover.rooms.session.options import RoomOptions
+
+LOWEST_FITNESS = 1
+
+_listing_class = functools.cache(game_class)  # `saved_rooms` remembers each class, and a menu may call it often
+
+
+def share_hosting(
+    game_id: str,
+    *,
+    name: str = "Player",
+    code: str | SavedRoom | None = None,
+    state_types: Sequence[object] = (),
+    version: int = 1,
+    migrate: Callable[[Any, int], Any] | None = None,
+    max_players: int = 28,
+    continue_after_s: float | None = None,
+    fitness: Callable[[], int | None] | None = None,
+    poll_timeout_s: float = 5.0,
+    **options: Any,
+) -> Hosting:
+    """Create, join or resume a game whose server can run on any player's computer. Blocks until it is open.
+
+    Use the result in a `with` block, or call its `close` method. The errors are those of `join_room`.
+
+    Args:
+        game_id: A name that is unique to your game, such as "org.example.arena".
+        name: The player's name. With the same name and code, a player returns with the same `player_id`.
+        code: Another player's `code` or `ticket`, an item of `saved_games`, or None to create a game.
+        state_types: The modules and classes of which the world consists; see `Game.state_types`.
+        version: Increase this when the world or your protocol changes. Only equal versions can play together.
+        migrate: Receives a world that an earlier version has saved, and that version. It returns the new world.
+        max_players: How many players the game holds, including those who have closed it. The limit is 28.
+        continue_after_s: How long one of two computers waits for the other; see `Game.continue_after_s`.
+        fitness: Returns how suitable this computer is as the host, from 1 to 255, or None to let the library
+            measure that. Another thread calls it every few seconds.
+        poll_timeout_s: After this long without a poll, the host role moves to a program that does poll. The time
+            doubles whenever that has happened, so that a server that is slow to start still gets to run.
+        options: Network options as for `create_room`, such as `relay`, `bind`, `port` and `settings`. They apply
+            to the library's own UDP socket.
+    """
+    wanted = _room_options(
+        game_id,
+        name=name,
+        code=code,
+        state_types=state_types,
+        version=version,
+        migrate=migrate,
+        max_players=max_players,
+        continue_after_s=continue_after_s,
+        fitness=fitness,
+        poll_timeout_s=poll_timeout_s,
+        options=options,
+    )
+    return _handle_for(open_in_thread(wanted), wanted)
+
+
+@asynccontextmanager
+async def open_hosting(game_id: str, **options: Any) -> AsyncIterator[Hosting]:
+    """Like `share_hosting`, with the same arguments, for an `async with` block under asyncio or trio."""
+    call = inspect.signature(share_hosting).bind(game_id, **options)
+    call.apply_defaults()
+    wanted = _room_options(**call.arguments)
+    async with open_async(wanted) as room:
+        hosting = _handle_for(room, wanted)  # `room_clock` holds only a weak reference to it
+        yield hosting
+
+
+def saved_games(game_id: str, *, version: int = 1, given_up: bool = False) -> list[SavedRoom]:
+    """Return the games that this computer can resume, newest first. Pass one as `code`; see `saved_rooms`."""
+    return saved_rooms(_listing_class(game_id, version=version), given_up=given_up)
+
+
+def _room_options(
+    game_id: str,
+    *,
+    name: str,
+    code: str | SavedRoom | None,
+    state_types: Sequence[object],
+    migrate: Callable[[Any, int], Any] | None,
+    fitness: Callable[[], int | None] | None,
+    poll_timeout_s: float,
+    options: dict[str, Any],
+    **attributes: object,
+) -> RoomOptions:
+    if not isinstance(state_types, list | tuple) or (state_types and not any(map(is_entry, state_types))):
+        raise UsageError(f"state_types must be a list of modules and classes, as in [model], got {state_types!r}")
+    for label, function in (("migrate", migrate), ("fitness", fitness)):
+        if function is not None and not callable(function):
+            raise UsageError(f"{label} must be a function, got {function!r}")
+    if not isinstance(poll_timeout_s, int | float) or not poll_timeout_s >= 1:
+        raise UsageError(f"poll_timeout_s must be a number of seconds, 1 or more, got {poll_timeout_s!r}")
+    if migrate is not None:
+        attributes["migrate"] = staticmethod(migrate)
+    schema = Schema(game_class(game_id, state_types=state_types, **attributes), object_store=WorldStore)
+    coordinator = Coordinator(math.inf if tryout.is_active() else poll_timeout_s)  # for breakpoints
+
+    def rate_fitness() -> int | None:
+        if coordinator.availability.is_last_choice:
+            return LOWEST_FITNESS  # a learner that can serve then gets this member's vote
+        return fitness() if fitness else None
+
+    network = options | {"fitness": rate_fitness}
+    wanted = room_options(schema, code, name=name, plays=True, relay=options.get("relay"), network=network)
+    return replace(wanted, own_server=coordinator)
+
+
+def _handle_for(room: Room[Any], options: RoomOptions) -> Hosting:
+    assert isinstance(options.own_server, Coordinator) and isinstance(options.schema.state, WorldStore)
+    return Hosting(room, options.own_server, options.schema.state)

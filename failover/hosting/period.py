@@ -1,0 +1,161 @@
+"""One period in which this computer is the host, and the saves that its server makes.
+
+A save enters the log only through the `Host` of its own period, and so under that period's Raft term. Raft then
+either commits it before the next host starts, or never. Nothing is forwarded to another host, or retried there.
+
+One save is in flight at a time, and at most one waits behind it, so a slow link or disk builds no backlog.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import NoReturn
+
+import trio
+
+from failover import Host, NotHost, OutcomeUnknown
+from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.protocol.commands import Save
+from failover.rooms.protocol.view import RoomView, Signal
+from failover.rooms.reply import Reply, trio_caller
+
+INTERVAL_S = 0.1
+"""The time between two saves whose replies the program ignores. Each one costs every computer a disk write."""
+NO_EFFECT = "this server is no longer the host, so the save had no effect"
+UNCONFIRMED = "this server stopped being the host during the save; the next host may or may not have loaded it"
+
+
+def refused_save() -> Reply[None]:
+    """Return the reply to a save whose period is over."""
+    reply: Reply[None] = Reply()
+    reply.set_exception(NotHost(NO_EFFECT))
+    return reply
+
+
+class _SaveReply(Reply[None]):
+    """Reports that the program is waiting for it. `result` and `await` call these methods too."""
+
+    def __init__(self, on_wait: Callable[[Reply[None]], None]) -> None:
+        super().__init__()
+        self._on_wait = on_wait
+
+    def done(self) -> bool:
+        self._report_wait()
+        return super().done()
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        self._report_wait()
+        return super().exception(timeout)
+
+    def add_done_callback(self, fn: Callable[[Future[None]], object]) -> None:
+        self._report_wait()
+        super().add_done_callback(fn)
+
+    def _report_wait(self) -> None:
+        if not super().done():
+            self._on_wait(self)
+
+
+class Period:
+    """A save fails only after `stop_reason` has been set, so the program's next poll returns `StopHost`."""
+
+    def __init__(self, host: Host[RoomView]) -> None:
+        self.host = host
+        self.epoch = host.epoch
+        room = host.state.room
+        self.world = room.game if room.match else None
+        """The latest encoded world, confirmed or not, or None if nothing was ever saved."""
+        self.has_saved = False
+        self.stop_reason = ""
+        """`StopHost.reason`, or "" while saves are accepted."""
+        self._run_soon = trio_caller()
+        self._changed = Signal()
+        self._lock = threading.Lock()
+        self._waiting: list[Reply[None]] = []
+        """The replies that complete when `world` is committed."""
+        self._in_flight: list[Reply[None]] = []
+        self._is_urgent = False
+
+    # --- any thread ---
+
+    def save(self, world: bytes) -> Reply[None]:
+        """Replace the waiting save."""
+        reply = _SaveReply(self._hurry)
+        with self._lock:
+            if self.stop_reason:
+                return refused_save()
+            self.has_saved = True
+            if world == self.world and not self._waiting:
+                if self._in_flight:
+                    self._in_flight.append(reply)
+                    return reply
+                if self.host.is_running():  # the lease proves that no other host has saved anything newer
+                    reply.set_result(None)
+                    return reply
+            self.world = world
+            self._waiting.append(reply)
+            is_first = len(self._waiting) == 1
+        if is_first:
+            self._run_soon(self._changed.notify)
+        return reply
+
+    def stop(self, reason: str) -> None:
+        """Refuse further saves. The pending ones can still be committed."""
+        with self._lock:
+            self.stop_reason = self.stop_reason or reason
+            self._is_urgent = True
+        self._run_soon(self._changed.notify)
+
+    def _hurry(self, reply: Reply[None]) -> None:
+        with self._lock:
+            if self._is_urgent or reply not in self._waiting:
+                return
+            self._is_urgent = True
+        self._run_soon(self._changed.notify)
+
+    # --- the member's trio loop ---
+
+    async def commit_saves(self, proposer: CommandRunner) -> NoReturn:
+        """Commit each waiting save, until the server function is canceled."""
+        due_at = -math.inf
+        while True:
+            while not self._waiting:
+                await self._changed.wait()
+            with trio.move_on_at(due_at):
+                while not self._is_urgent:
+                    await self._changed.wait()
+            due_at = trio.current_time() + INTERVAL_S
+            await self._commit_waiting(proposer)
+
+    async def flush(self) -> None:
+        """Wait until every save has its reply."""
+        while self._waiting or self._in_flight:
+            await self._changed.wait()
+
+    def end(self, reason: str) -> None:
+        """Fail the pending saves, because this member is no longer the host."""
+        self.stop(reason)
+        with self._lock:
+            in_flight, self._in_flight = self._in_flight, []
+            waiting, self._waiting = self._waiting, []
+        for reply in in_flight:
+            reply.set_exception(OutcomeUnknown(UNCONFIRMED))
+        for reply in waiting:
+            reply.set_exception(NotHost(NO_EFFECT))
+
+    async def _commit_waiting(self, proposer: CommandRunner) -> None:
+        with self._lock:
+            world = self.world
+            self._in_flight, self._waiting = self._waiting, []
+            self._is_urgent = False
+        if world is None or not self._in_flight:  # `end` has failed the save meanwhile
+            return
+        await proposer.commit(Save(world))
+        with self._lock:
+            confirmed, self._in_flight = self._in_flight, []
+        for reply in confirmed:
+            reply.set_result(None)
+        self._changed.notify()
