@@ -1,32 +1,61 @@
-"""Bumpers before the port: `python socket_client.py Ada 5555`.
-
-Like many such games, it unpickles what the server sends, which can run any code. It therefore stays on loopback.
-"""
+"""Bumpers before the port: `python socket_client.py Ada 5555 [ADDRESS]`."""
 
 import contextlib
 import json
-import pickle
 import socket
 import sys
 
 import drawing
+import model
 import pygame
+from socket_protocol import MALFORMED, decode
 
-name, port = sys.argv[1:]
-server = socket.socket(type=socket.SOCK_DGRAM)
-server.connect(("127.0.0.1", int(port)))
-server.setblocking(False)
-screen = drawing.open_window(name)
-clock = pygame.time.Clock()
-world = seat = None
 
-while not pygame.event.get(pygame.QUIT):
-    keys = [event.key for event in pygame.event.get(pump=False) if event.type == pygame.KEYDOWN]
-    message = {"name": name, "direction": drawing.held_direction(), "dash": pygame.K_SPACE in keys}
-    with contextlib.suppress(BlockingIOError, ConnectionError):
-        server.send(json.dumps(message).encode())
-        while True:
-            world, seat = pickle.loads(server.recv(65536))
-    banner = "Waiting for the server" if world is None else world.winner and f"{world.winner} wins!"
-    drawing.draw(screen, world, seat, status=f"Server port {port}", banner=banner)
-    clock.tick(60)
+class Client:
+    def __init__(self, name: str, player_id: str) -> None:
+        self.identity = {"name": name, "player": player_id}
+        self.socket: socket.socket | None = None
+        self.world: model.World | None = None
+        self.seat: int | None = None
+
+    def connect(self, address: str, port: int) -> None:
+        self.close()
+        self.server_address = (address, port)
+        self.socket = socket.socket(type=socket.SOCK_DGRAM)
+        self.socket.setblocking(False)
+
+    def step(self, keys: list[int]) -> None:
+        if self.socket is None:
+            return
+        message = {**self.identity, "direction": drawing.held_direction(), "dash": pygame.K_SPACE in keys}
+        with contextlib.suppress(OSError, *MALFORMED):
+            self.socket.sendto(json.dumps(message).encode(), self.server_address)
+            while True:  # until there is nothing left to read
+                self.world, self.seat = decode(self.socket.recv(65536))
+
+    def banner(self) -> str:
+        if self.world is None:
+            return "Waiting for the server"
+        return self.world.winner and f"{self.world.winner} wins!"
+
+    def close(self) -> None:
+        if self.socket:
+            self.socket.close()
+
+
+def main(name: str, port: str, address: str = "127.0.0.1") -> None:
+    client = Client(name, player_id=name)
+    client.connect(address, int(port))
+    screen = drawing.open_window(name)
+    clock = pygame.time.Clock()
+    while not pygame.event.get(pygame.QUIT):
+        keys = [event.key for event in pygame.event.get(pump=False) if event.type == pygame.KEYDOWN]
+        client.step(keys)
+        banner = client.banner()
+        drawing.draw(screen, client.world, client.seat, status=f"Server port {port}", banner=banner)
+        clock.tick(60)
+    client.close()
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

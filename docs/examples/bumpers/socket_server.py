@@ -1,35 +1,63 @@
 """Bumpers before the port: `python socket_server.py 5555`. If this process stops, the match is lost."""
 
+import contextlib
 import json
-import pickle
 import select
 import socket
 import sys
 
 import model
 import pygame
+from socket_protocol import MALFORMED, encode
 
-server = socket.socket(type=socket.SOCK_DGRAM)
-server.bind(("127.0.0.1", int(sys.argv[1])))
-seats: dict[tuple[str, int], int] = {}
-world = model.World([])
-clock = pygame.time.Clock()
 
-while not world.winner:
-    while select.select([server], [], [], 0)[0]:
+class Server:
+    def __init__(self, port: int, world: model.World, seats: dict[str, int]) -> None:
+        self.world = world
+        self.seats = seats  # by player ID
+        self.addresses: dict[int, tuple[str, int]] = {}  # by seat
+        self.socket = socket.socket(type=socket.SOCK_DGRAM)
+        self.socket.setblocking(False)
         try:
-            data, address = server.recvfrom(1024)
-        except ConnectionError:  # on Windows, after a client has quit
-            continue
+            self.socket.bind(("0.0.0.0", port))
+        except OSError:
+            self.close()
+            raise
+
+    def step(self) -> None:
+        while select.select([self.socket], [], [], 0)[0]:
+            with contextlib.suppress(OSError, *MALFORMED):
+                self.receive()
+        if not self.world.winner:
+            self.world.update(1 / 60)
+        for seat, address in self.addresses.items():
+            with contextlib.suppress(OSError):  # the network is down
+                self.socket.sendto(encode(self.world, seat), address)
+
+    def receive(self) -> None:
+        data, address = self.socket.recvfrom(1024)
         message = json.loads(data)
-        if address not in seats:
-            seats[address] = len(seats)
-            world.add_car(seats[address], message["name"])
-        car = world.cars[seats[address]]
-        car.steer(*message["direction"])
+        player = message["player"]
+        if player not in self.seats:
+            self.world.add_car(len(self.seats), str(message["name"]))
+            self.seats[player] = len(self.seats)
+        seat = self.seats[player]
+        self.addresses[seat] = address
+        self.world.cars[seat].steer(*message["direction"])
         if message["dash"]:
-            car.dash()
-    world.update(1 / 60)
-    for address, seat in seats.items():
-        server.sendto(pickle.dumps((world, seat)), address)
-    clock.tick(60)
+            self.world.cars[seat].dash()
+
+    def close(self) -> None:
+        self.socket.close()
+
+
+def main(port: str) -> None:
+    server = Server(int(port), model.World([]), {})
+    clock = pygame.time.Clock()
+    while True:
+        server.step()
+        clock.tick(60)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

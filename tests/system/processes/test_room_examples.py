@@ -194,7 +194,8 @@ def test_the_guide_prints_what_it_shows(tutorial, program, output, monkeypatch):
 def test_the_porting_guide_quotes_the_example():
     """`test_bumpers.py` plays it."""
     for block, name in zip(blocks("docs/rooms/porting.md"), ("socket_server", "rules", "window"), strict=True):
-        assert block in (EXAMPLES / "bumpers" / f"{name}.py").read_text(encoding="utf-8")
+        source = (EXAMPLES / "bumpers" / f"{name}.py").read_text(encoding="utf-8")
+        assert " ".join(block.split()) in " ".join(source.split())  # methods are quoted without their indentation
 
 
 def test_the_card_game_finishes_and_has_a_rematch_after_its_host_is_killed(
