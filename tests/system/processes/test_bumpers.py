@@ -1,4 +1,4 @@
-"""Plays both versions of the porting guide's game in real windows. Set SCREENSHOTS to a folder to get pictures."""
+"""Plays each version of the porting guide's game in real windows. Set SCREENSHOTS to a folder to get pictures."""
 
 import json
 import os
@@ -74,6 +74,28 @@ def test_the_original_is_playable(start):
     ada = start("socket_client.py", "Ada", port)
     ada.drive(start("socket_client.py", "Ben", port))
     ada.sees_motion()
+
+
+def test_the_socket_version_keeps_its_cars_when_the_host_is_killed_and_offers_choices(start, observer):
+    (port,) = map(str, free_ports(1))
+    players = {"Ada": start("socket_hosted.py", "Ada", port)}
+    code = players["Ada"].shown("status").split()[1]
+    players["Ben"] = start("socket_hosted.py", "Ben", port, code)
+    players["Ben"].drive(players["Ada"])
+
+    host = observer.wait_for_pair([each.process.pid for each in players.values()])
+    players.pop(host.name).process.kill()
+    (survivor,) = players.values()
+    survivor.sees_motion()
+    assert set(survivor.shown("cars")) == {"Ada", "Ben"}
+    survivor.photograph("hosted")
+    assert survivor.close() == 0
+
+    returned = start("socket_hosted.py", host.name, port, code)
+    returned.wait("banner", lambda text: "A: Continue alone" in text)
+    returned.photograph("hosted-prompt")
+    returned.keys("a")
+    returned.sees_motion()
 
 
 def test_the_readme_rules_play_on_when_the_host_of_two_is_killed(start, observer, tmp_path):
