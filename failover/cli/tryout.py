@@ -54,8 +54,8 @@ def try_(
     """Run several players of a Python game on this computer, in one room.
 
     PROGRAM runs once for each of Ada, Ben, Cyn and so on, and the argument NAME is replaced by the player's name.
-    Whichever of `create_room`, `join_room`, `resume_room` and `open_room` it calls, it enters the same room under
-    that name. The call returns when all players are in the room.
+    Whichever of `create_room`, `join_room`, `resume_room`, `open_room`, `share_hosting` and `open_hosting` it
+    calls, it enters the same room under that name. The call returns when all players are in the room.
 
     Press `k` to kill the host, and `r` to restart the players that were killed or have exited. After an edit,
     press `e` to restart everyone in the same game, or `n` for a new room. To send a line to a player's standard

@@ -29,7 +29,8 @@ ROOMS = "**Section:** [Rooms](../../README.md#rooms)"
 REFERENCE = "**Section:** [Reference](../../README.md#reference)"
 LOW_LEVEL = f"{REFERENCE}, for the [low-level API](../../README.md#low-level-api)"
 EVERY_API = f"{REFERENCE}, for rooms and the low-level API"
-SECTIONS = {"rooms": ROOMS, "settings": EVERY_API, "errors": EVERY_API, "testing": EVERY_API}
+HOSTING = "**Section:** [Your own server](../../README.md#your-own-server)"
+SECTIONS = {"rooms": ROOMS, "hosting": HOSTING, "settings": EVERY_API, "errors": EVERY_API, "testing": EVERY_API}
 """The first line of each page that is not about the low-level API alone."""
 OLD_NAMES = {"Chance", "Picture", "QueuePicture", "ServicePicture", "Stroke", "made_up_member"}
 """Exported names from earlier releases, which keep working but are not documented."""
@@ -72,6 +73,13 @@ PAGES = {
         " ReachChanged Paused Resumed Split"
         " SplitEnded MovesDiscarded OutOfSync RoomClosed RoomEvent LocalRoom",
         package="failover.rooms",
+    ),
+    "hosting": Page(
+        "failover.hosting",
+        "Host migration for a game that keeps its own server and sockets. Start with"
+        " [Keep your own server](../../low-level/host-events.md).",
+        "share_hosting open_hosting saved_games Hosting Computer HostUnavailable HostingEvent",
+        package="failover.hosting",
     ),
     "members": Page(
         "Members",

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import re
-import signal
 import subprocess
 import sys
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from tests.support.paths import ROOT
-from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
-from tests.system.processes.support.example_runner import Programs, Terminals
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S
+from tests.system.processes.support.example_runner import Programs
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
@@ -66,29 +64,6 @@ def test_the_host_refuses_another_game_a_third_player_and_a_latecomer(tmp_path):
     page = (GUIDES / "joining.md").read_text(encoding="utf-8")
     [expected] = re.findall(r"It prints:\n\n```\n(.*?)```", page, re.DOTALL)
     assert run_example("joining.md", tmp_path) == expected
-
-
-def test_the_host_events_move_a_server_away_from_a_frozen_computer(tmp_path, observer, monkeypatch):
-    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
-    (example,) = examples("host-events.md")
-    (tmp_path / "server.py").write_text(example, encoding="utf-8")
-    with closing(Terminals(tmp_path / "server.py")) as servers:
-        servers.start(str(tmp_path / "a.db"))
-        ticket = servers.expect(0, "Ticket: (.*)")[1]
-        servers.expect(0, "Turn 3 is committed", anywhere=True)
-        for name in ("b.db", "c.db"):
-            servers.start(str(tmp_path / name), ticket)
-        numbers = {program.pid: number for number, program in servers.running.items()}
-        frozen = numbers.pop(observer.wait_for_host().pid)
-
-        servers.running[frozen].send_signal(signal.SIGSTOP)
-        hosts = wait_for(lambda: [each for each in observer.reports() if each.is_host and each.pid in numbers])
-        successor = numbers[hosts[0].pid]
-        turn = int(servers.expect(successor, r"Starting the server after turn ([1-9]\d*)")[1])
-        assert 3 <= turn < int(servers.expect(successor, r"Turn (\d+) is committed")[1])
-
-        servers.running[frozen].send_signal(signal.SIGCONT)
-        servers.expect(frozen, "Stopping the server")
 
 
 def test_three_counters_over_tcp_continue_when_the_host_is_killed(tmp_path):

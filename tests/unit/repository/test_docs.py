@@ -23,12 +23,12 @@ SAMPLES = {
         "low-level/built-in-state-machines": 4,
         "low-level/custom-transport": 2,
         "low-level/exactly-once-requests": 1,
-        "low-level/host-events": 1,
         "low-level/joining": 1,
         "low-level/rolling-upgrades": 1,
         "low-level/testing": 3,  # the first two run in simulation/test_simulate.py
         "low-level/unreliable-messages": 1,
     },
+    "system/processes/test_hosting_guide.py": {"low-level/host-events": 4},
     "system/processes/test_room_examples.py": {
         "../README": 2,  # the second runs in test_bumpers.py
         "rooms/asyncio": 1,

@@ -1,0 +1,130 @@
+"""Runs the programs of docs/low-level/host-events.md on real processes. `test_bumpers.py` plays Bumpers."""
+
+import re
+import signal
+import socket
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.support.paths import ROOT
+from tests.support.waiting import wait_for
+from tests.system.processes.support.example_runner import Terminals
+from tests.system.support.ports import free_ports
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
+
+PAGE = (ROOT / "docs" / "low-level" / "host-events.md").read_text(encoding="utf-8")
+GOLD, STORY_MAIN, STORY_SERVER, RECIPE = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
+STORY = ROOT / "docs" / "examples" / "story"
+PROGRAMS = Path(__file__).parent / "programs"
+NAMES = ("Ada", "Ben")
+
+
+@pytest.fixture(autouse=True)
+def unbuffered_output(monkeypatch):
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+
+
+def host_of_pair(game, observer):
+    """Wait until either of the two running programs would survive the other, and return the host's number."""
+    numbers = {each.pid: number for number, each in game.running.items() if each.poll() is None}
+    return numbers[observer.wait_for_pair(numbers).pid]
+
+
+def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_is_killed(tmp_path, observer):
+    (port,) = free_ports(1)
+    (tmp_path / "gold.py").write_text(GOLD.replace("5555", str(port)), encoding="utf-8")
+    with closing(Terminals(tmp_path / "gold.py")) as game:
+        with socket.socket(type=socket.SOCK_DGRAM) as other_program:
+            other_program.bind(("127.0.0.1", port))
+            game.start("Ada")
+            code = game.expect(0, r"Code: (\S+)")[1]
+            game.expect(0, "cannot run the server: .* in use")
+        game.start("Ben", code)
+        for number in game.running:
+            game.expect(number, "Gold: 5")
+
+        (survivor,) = game.kill(game.running[host_of_pair(game, observer)].pid)
+        game.expect(survivor, f"The host is {NAMES[survivor]}")
+        assert int(game.expect(survivor, r"Gold: (\d+)")[1]) > 1
+        assert int(game.expect(survivor, r"Gold: (\d+)")[1]) > 2  # the first answer may be the former host's
+
+
+def test_the_page_quotes_the_story_example():
+    source = (STORY / "hosted.py").read_text(encoding="utf-8")
+    assert STORY_MAIN in source
+    assert STORY_SERVER in source
+
+
+def test_the_story_is_playable_without_the_library():
+    (port,) = map(str, free_ports(1))
+    with closing(Terminals(STORY / "plain.py")) as game:
+        game.start("Ada", port)
+        game.type(0, "Once")
+        game.expect(0, "You wrote line 1")
+        game.start("Ben", port, "127.0.0.1")
+        game.type(1, "upon")
+        game.expect(0, "Story: Once upon$")
+
+
+@pytest.mark.parametrize("fatal_line", ["unsaved", "saved"])
+def test_a_retried_move_is_applied_once_and_a_restarted_client_can_move(tmp_path, observer, fatal_line):
+    (port,) = map(str, free_ports(1))
+    probe = (str(tmp_path), str(STORY / "hosted.py"))
+    with closing(Terminals(PROGRAMS / "probed_story.py")) as game:
+        game.start(*probe, "Ada", port)
+        code = game.expect(0, r"Code: (\S+)")[1]
+        game.start(*probe, "Ben", port, code)
+        host = host_of_pair(game, observer)
+        survivor = 1 - host
+        game.type(host, "first")
+        game.expect(host, "You wrote line 1")
+
+        game.type(survivor, fatal_line)
+        assert game.expect(survivor, "You wrote.*|It is another.*")[0] == "You wrote line 2."
+        assert wait_for(game.running[host].poll) == -signal.SIGKILL
+
+        game.start(*probe, NAMES[host], port, code)
+        game.type(2, "last")
+        game.expect(survivor, f"Story: first {fatal_line} last$")
+
+
+@pytest.mark.parametrize(
+    "interrupted",
+    [
+        "late transact",
+        "load compare_and_set",
+        pytest.param("load get:token", marks=pytest.mark.long),
+        pytest.param("load get:world", marks=pytest.mark.long),
+    ],
+)
+def test_a_frozen_host_of_a_dictionary_can_neither_save_nor_lock_out_the_next(tmp_path, observer, interrupted):
+    recipe = tmp_path / "recipe.py"
+    recipe.write_text(RECIPE, encoding="utf-8")
+    with closing(Terminals(PROGRAMS / "fenced_server.py")) as servers:
+
+        def run(number, command):
+            servers.type(number, command)
+            return servers.expect(number, "Result: (.*)")[1]
+
+        servers.start(str(recipe), str(tmp_path / "a.db"))
+        ticket = servers.expect(0, "Ticket: (.*)")[1]
+        for name in ("b.db", "c.db"):
+            servers.start(str(recipe), str(tmp_path / name), ticket)
+        numbers = {program.pid: number for number, program in servers.running.items()}
+        frozen = numbers.pop(observer.wait_for_host().pid)
+        assert run(frozen, "load") == "empty"
+        assert run(frozen, "first") == "first"
+
+        servers.type(frozen, interrupted)
+        hosts = wait_for(lambda: [each for each in observer.reports() if each.is_host and each.pid in numbers])
+        successor = numbers[hosts[0].pid]
+        assert run(successor, "load") == "first"
+
+        servers.running[frozen].send_signal(signal.SIGCONT)
+        result = servers.expect(frozen, "Result: (.*)")[1]
+        assert result == ("first" if interrupted == "load get:world" else "failed")
+        assert run(frozen, "later") == "failed"
+        assert run(successor, "second") == "first second"
