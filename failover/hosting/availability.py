@@ -22,10 +22,15 @@ RETRY_S = 2.0
 """How soon a program that has resigned gets the role again, if no other one can serve."""
 AVOID_S = 300.0
 """For how long it remains the last choice, whatever its fitness."""
+PROMOTION_S = 45.0
+"""How long it keeps the role for a learner that could serve. This exceeds `Timing.swap_dwell_s`."""
 PROBLEM_SIZE_MAX = 400
 _NOT_POLLING = "the game is not responding"
 _RECOVERED = b"\0"
 """Unlike an empty live value, this one is repeated, so a lost datagram cannot leave a problem standing."""
+_HAS_RESIGNED = b"\1"
+_HEALTHY = (b"", _RECOVERED)
+_WILLING = (*_HEALTHY, _HAS_RESIGNED)
 
 
 class Availability:
@@ -37,6 +42,7 @@ class Availability:
         self._idle_s = 0.0
         self._has_lost_role = False
         """Whether the current gap between two polls has cost this program the role."""
+        self._resigned: Period | None = None
         self._resignation = ""
         self._since_resignation_s = AVOID_S
         self._published = b""
@@ -50,8 +56,9 @@ class Availability:
     def _is_stalled(self) -> bool:
         return self._idle_s >= self._poll_timeout_s
 
-    def on_resigned(self, reason: str, link: Link) -> None:
+    def on_resigned(self, period: Period, reason: str, link: Link) -> None:
         """Record that the program cannot serve now."""
+        self._resigned = period
         self._resignation = reason
         self._since_resignation_s = 0.0
         self._publish(link)
@@ -74,20 +81,31 @@ class Availability:
 
     async def review_role(self, period: Period, member: Member[RoomView], link: Link) -> None:
         """On the host, pass the role on if the program cannot serve."""
-        if period.stop_reason:
+        if period is self._resigned:
             await period.flush()
-            if not await _hand_over(member, link) and self._since_resignation_s >= RETRY_S:
-                MemberInternals(member).resign()  # another attempt needs a new epoch
+            await self._find_successor(member, link)
         elif self._is_stalled:
-            self._has_lost_role |= await _hand_over(member, link)
+            self._has_lost_role |= await _hand_over(member, _others_with(member, link, _WILLING))
         elif period.has_saved:
             self._since_resignation_s = AVOID_S
+
+    async def _find_successor(self, member: Member[RoomView], link: Link) -> None:
+        healthy = _others_with(member, link, _HEALTHY)
+        if await _hand_over(member, healthy):
+            return
+        # A learner must be promoted first, which happens only under a leader that stays for a while.
+        if self._since_resignation_s < (PROMOTION_S if healthy else RETRY_S):
+            return
+        if not await _hand_over(member, _others_with(member, link, _WILLING)):
+            MemberInternals(member).resign()  # another attempt needs a new epoch
 
     def _publish(self, link: Link) -> None:
         if self._is_stalled:
             self._published = _NOT_POLLING.encode()
-        elif self._since_resignation_s < RETRY_S:
+        elif self._resigned is not None and self._resigned.host.is_running():
             self._published = self._resignation.encode(errors="replace")[:PROBLEM_SIZE_MAX]
+        elif self.is_last_choice:
+            self._published = _HAS_RESIGNED
         elif self._published:
             self._published = _RECOVERED
         link.live.publish(self._published)
@@ -96,18 +114,24 @@ class Availability:
 def host_problem(host: HostChanged, link: Link) -> HostUnavailable | None:
     """Return why the host's program is not serving, if it has published a reason."""
     value = link.live.latest(link.id).get(host.host, b"")
-    if value in (b"", _RECOVERED) or (host.host == link.id and value == _NOT_POLLING.encode()):
+    if value in _WILLING or (host.host == link.id and value == _NOT_POLLING.encode()):
         return None
     problem = displayed_title(value[:PROBLEM_SIZE_MAX].decode(errors="ignore")).rstrip(".")
     reason = f"{host.name}'s computer cannot run the server: {problem}. Waiting for a computer that can."
     return HostUnavailable(host.name, reason)
 
 
-async def _hand_over(member: Member[RoomView], link: Link) -> bool:
-    """Start a leadership transfer to the fittest program that can serve, and return whether there is one."""
-    problems = link.live.latest(link.id)
+def _others_with(member: Member[RoomView], link: Link, values: tuple[bytes, ...]) -> set[bytes]:
+    """Return the other connected players that have published one of these values."""
+    published = link.live.latest(link.id)
+    connected = {each.id for each in member.members if each.is_connected and not each.is_witness}
+    return {each for each in connected - {member.id} if published.get(each, b"") in values}
+
+
+async def _hand_over(member: Member[RoomView], candidates: set[bytes]) -> bool:
+    """Start a leadership transfer to the fittest of the candidates, and return whether one can take over."""
     for successor in MemberInternals(member).next_hosts():
-        if problems.get(successor, b"") in (b"", _RECOVERED) and member.is_host:
+        if successor in candidates and member.is_host:
             with suppress(NotHost):  # it is unreachable or closing
                 await member.hand_over(successor)
                 return True

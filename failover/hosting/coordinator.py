@@ -48,7 +48,7 @@ class Coordinator:
         """See `Hosting.resign`. Any thread may call this."""
 
         def report() -> None:
-            self.availability.on_resigned(reason, self.link)
+            self.availability.on_resigned(period, reason, self.link)
             self._role_changed.notify()
             self.link.notifier.notify()
 

@@ -169,7 +169,7 @@ class Hosting:
     def resign(self, reason: object = "") -> None:
         """Give up the host role, for example because the server's port is taken. `StopHost` follows.
 
-        Pending saves are committed first. If no other computer can serve, `BecomeHost` returns after two seconds.
+        Pending saves are committed first. If no other computer can serve, they take turns every two seconds.
 
         Args:
             reason: A string or an exception, which the waiting players see.

@@ -69,7 +69,8 @@ class Laptop:
 
 
 class Party:
-    def __init__(self, nursery):
+    def __init__(self, nursery, opener=open_room):
+        self.opener = opener
         self.nursery, self.air, self.lan = nursery, Air(), MemoryLan()
         self.air.kind = ReusableTransport
         self.laptops = []
@@ -92,7 +93,7 @@ class Party:
                     open_writer=laptop.disk.open_writer,
                 ),
             }
-            async with open_room(game, code, name=name, **network, **options) as laptop.room:
+            async with self.opener(game, code=code, name=name, **network, **options) as laptop.room:
                 task_status.started()
                 await laptop.closing.wait()
             laptop.closed.set()

@@ -1,0 +1,15 @@
+"""Fixtures for the tests of games with their own server."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.integration.hosting.support.programs import Arena
+
+
+@pytest.fixture
+async def arena(nursery, rooms_folder):
+    arena = Arena(nursery)
+    yield arena
+    for laptop in arena.party.laptops:
+        await laptop.close()
