@@ -5,6 +5,7 @@ import json
 import select
 import socket
 import sys
+import time
 
 import model
 import pygame
@@ -16,6 +17,7 @@ class Server:
         self.world = world
         self.seats = seats  # by player ID
         self.addresses: dict[int, tuple[str, int]] = {}  # by seat
+        self.received_at: dict[int, float] = {}
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.setblocking(False)
         try:
@@ -31,6 +33,8 @@ class Server:
         if not self.world.winner:
             self.world.update(1 / 60)
         for seat, address in self.addresses.items():
+            if time.monotonic() - self.received_at[seat] > 1:
+                continue  # datagrams for a lost computer can fill the socket's buffer
             with contextlib.suppress(OSError):  # the network is down
                 self.socket.sendto(encode(self.world, seat), address)
 
@@ -43,6 +47,7 @@ class Server:
             self.seats[player] = len(self.seats)
         seat = self.seats[player]
         self.addresses[seat] = address
+        self.received_at[seat] = time.monotonic()
         self.world.cars[seat].steer(*message["direction"])
         if message["dash"]:
             self.world.cars[seat].dash()
