@@ -1,7 +1,7 @@
 """Measures a `@tick(60)` loop beside a plain UDP server, with three players and 100 moving objects.
 
-States and latencies are those of the two players who do not host. Both servers get the same seeds, so their
-links stall equally often.
+The plain server also runs with `share_hosting`. States and latencies are those of the two players who do not
+host. All servers get the same seeds, so their links stall equally often.
 """
 
 from __future__ import annotations
@@ -10,11 +10,12 @@ import statistics
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from typing import Any
 
 from failover.net.link_profiles import find_profile
 from tests.support.waiting import DEADLINE_S
-from tests.system.support.children import Child
+from tests.system.support.children import Child, ChildFailed
 from tests.tools.benchmarks import loop_players
 from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.loop_players import FRAME_S, PLAYERS, RATE
@@ -24,6 +25,19 @@ WARM_UP_S = 1.0
 SLOW_SYNC_S = 0.02
 KILL_AFTER_S = 0.5
 AFTER_KILL_S = 1.5
+MIGRATION_GOAL_MS = 300
+ATTEMPTS = 3
+"""A run of `share_hosting` is repeated if the host has moved by itself, as it can after a long stall."""
+
+
+@dataclass(frozen=True)
+class Migration:
+    """What the players see when a host that uses `share_hosting` is killed."""
+
+    resumed_ms: float
+    """The time from the kill until both survivors have drawn a state from the next server."""
+    rollback_ms: float
+    """The game time from the loaded save to the latest state that either survivor had drawn."""
 
 
 def loop(bench: Bench) -> list[Row]:
@@ -39,23 +53,29 @@ def loop(bench: Bench) -> list[Row]:
         Row(name=f"{link}: ticks with a 20 ms disk", value=rate, unit="/s", goal=at_least(0.99 * RATE)),
         Row(name=f"{link}: standstill after kill -9, p50", value=statistics.median(standstills), unit="ms"),
         Row(name=f"{link}: standstill after kill -9, worst", value=max(standstills), unit="ms"),
+        *_migration_rows(bench, link),
     ]
 
 
 def _compare(bench: Bench, link: str) -> list[Row]:
     bench.say(f"loop: three players on {link}")
-    plain_host, *plain = _play(bench, link, is_plain=True)
+    plain_host, *plain = _play(bench, link, kind="plain")
+    hosting_host, *hosting = _play(bench, link, kind="hosting")
     host, *room = _play(bench, link)
     allowance_ms = 1000 * (2 * sum(find_profile(link).delay_s) + 1 / RATE)  # a round trip and a frame
     rows = [
         ("states drawn, plain server", _states(plain), "/s", None),
         ("states drawn, room", _states(room), "/s", None),
         ("states drawn, room to plain", _states(room) / _states(plain), "x", at_least(0.9)),
+        ("states drawn, share_hosting", _states(hosting), "/s", None),
         ("input to view, plain server", _latency_ms(plain), "ms", None),
         ("input to view, room", _latency_ms(room), "ms", None),
         ("input to view, difference", _latency_ms(room) - _latency_ms(plain), "ms", at_most(allowance_ms)),
+        ("input to view, share_hosting", _latency_ms(hosting), "ms", None),
+        ("input to view, share_hosting to plain", _latency_ms(hosting) / _latency_ms(plain), "x", at_most(1.1)),
         ("CPU of the host's process, plain server", 100 * plain_host["cpu"], "%", None),
         ("CPU of the host's process, room", 100 * host["cpu"], "%", at_most(33)),
+        ("CPU of the host's process, share_hosting", 100 * hosting_host["cpu"], "%", None),
     ]
     return [Row(name=f"{link}: {name}", value=value, unit=unit, goal=goal) for name, value, unit, goal in rows]
 
@@ -71,13 +91,15 @@ def _latency_ms(results: list[dict[str, Any]]) -> float:
 
 
 @contextmanager
-def _party(bench: Bench, link: str, *, is_plain: bool = False, sync_s: float = 0) -> Iterator[list[Child]]:
+def _party(
+    bench: Bench, link: str, *, kind: str = "room", sync_s: float = 0, seed: int = 0
+) -> Iterator[list[Child]]:
     with bench.storages("sqlite") as folder, ExitStack() as stack:
-        options = {"is_plain": is_plain, "folder": str(folder), "link": link, "sync_s": sync_s, "ticket": ""}
+        options = {"kind": kind, "folder": str(folder), "link": link, "sync_s": sync_s, "ticket": ""}
         players = []
         for seat in range(PLAYERS):
             players.append(
-                stack.enter_context(Child(loop_players.__name__, options | {"seat": seat, "seed": seat}))
+                stack.enter_context(Child(loop_players.__name__, options | {"seat": seat, "seed": seed + seat}))
             )
             options["ticket"] = players[-1].wait(0)["ticket"]
         for player in players:
@@ -88,15 +110,55 @@ def _party(bench: Bench, link: str, *, is_plain: bool = False, sync_s: float = 0
 
 def _play(bench: Bench, link: str, **options: Any) -> list[dict[str, Any]]:
     seconds = bench.sizes.paced_s
-    with _party(bench, link, **options) as players:
-        requests = [(player, player.send("play", duration_s=seconds)) for player in players]
-        return [player.wait(number, seconds + DEADLINE_S) for player, number in requests]
+    for _ in range(ATTEMPTS):
+        with _party(bench, link, **options) as players:
+            requests = [(player, player.send("play", duration_s=seconds)) for player in players]
+            results = [player.wait(number, seconds + DEADLINE_S) for player, number in requests]
+        if not any(each["has_migrated"] for each in results):
+            return results
+        bench.say("loop: the host moved during steady play; repeating the run")
+    raise ChildFailed(f"the host moved in each of {ATTEMPTS} runs on {link}; use an idle computer")
 
 
 def _standstill_ms(bench: Bench, link: str, number: int) -> float:
     """Return the longest time for which either survivor drew the same state."""
     with _party(bench, link) as players:
         requests = [(player, player.send("play", duration_s=KILL_AFTER_S + AFTER_KILL_S)) for player in players]
-        time.sleep(KILL_AFTER_S + 0.037 * number % 0.1)  # vary the offset from the last tick and heartbeat
+        _wait_before_kill(number)
         players[0].kill()
         return 1000 * max(float(player.wait(request)["standstill_s"]) for player, request in requests[1:])
+
+
+def _wait_before_kill(number: int) -> None:
+    time.sleep(KILL_AFTER_S + 0.037 * number % 0.1)  # vary the offset from the last tick, save and heartbeat
+
+
+def _migration_rows(bench: Bench, link: str) -> list[Row]:
+    bench.say("loop: a killed host with share_hosting")
+    migrations = [_migrate(bench, link, number) for number in range(bench.sizes.departures)]
+    figures = {
+        "play resumes": [each.resumed_ms for each in migrations],
+        "rollback": [each.rollback_ms for each in migrations],
+    }
+    goal = at_most(MIGRATION_GOAL_MS) if link == "office" else None
+    return [
+        Row(name=f"{link}: share_hosting, {name} after kill -9, {label}", value=pick(values), unit="ms", goal=goal)
+        for name, values in figures.items()
+        for label, pick in (("p50", statistics.median), ("worst", max))
+    ]
+
+
+def _migrate(bench: Bench, link: str, number: int) -> Migration:
+    for _ in range(ATTEMPTS):
+        with _party(bench, link, kind="hosting", seed=number * PLAYERS) as (host, *survivors):
+            host.send("await_migration")
+            requests = [(player, player.send("await_migration")) for player in survivors]
+            _wait_before_kill(number)
+            killed_at = host.kill()
+            results = [player.wait(request) for player, request in requests]
+        delays_s = [each["resumed_at"] - killed_at for each in results]
+        if min(delays_s) > 0:
+            lost_ticks = max(each["last_tick"] for each in results) - max(each["loaded_tick"] for each in results)
+            return Migration(1000 * max(delays_s), 1000 * max(lost_ticks, 0) / RATE)
+        bench.say("loop: the host moved before the kill; repeating the run")
+    raise ChildFailed(f"the host moved before each of {ATTEMPTS} kills on {link}; use an idle computer")

@@ -1,6 +1,7 @@
 """The players of the `loop` benchmark: the same model and frame loop, on a room or on a plain UDP server.
 
-In both cases, the first player's process also runs the server, and a background thread does the networking.
+The plain server runs with and without `share_hosting`. In each case, the first player's process also runs the
+server, and a background thread does the networking.
 """
 
 from __future__ import annotations
@@ -13,20 +14,22 @@ import struct
 import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future
+from functools import partial
 from typing import Any
 
 import trio
 
-from failover import NetSettings, Settings
+from failover import BecomeHost, Epoch, HostChanged, NetSettings, Settings, StopHost
+from failover.hosting import share_hosting
 from failover.net.addresses import Address
 from failover.net.diagnostics.faulty_transport import FaultyTransport
 from failover.net.sockets import UdpTransport
 from failover.raft.effects import Write
 from failover.rooms import Game, GameContext, create_room, join_room, tick
 from failover.storage.sqlite import SqliteStorage
-from tests.support.waiting import wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.parentage import die_with_parent
 
 PLAYERS = 3
@@ -101,76 +104,149 @@ class RoomPlayer:
 
 
 class PlainPlayer:
-    """Sends its input to a server, which sends the pickled world to everyone after each tick."""
+    """Sends its input to a server, which sends the pickled world to everyone after each tick.
+
+    As on a LAN, each player has its own IP address, and all use the same port.
+    """
 
     def __init__(self, seat: int, ticket: str, net: NetSettings) -> None:
         self._seat = seat
-        self._latest = b""
+        self._server_ip = _ip_of(0)
+        self._latest = (self._server_ip, b"")
+        """The address of the server that sent the latest state, and that state."""
+        self._drawn_from = self._server_ip
         self._inputs: dict[int, int] = {}
         self._clients: set[Address] = set()
-        port: Future[int] = Future()
-        threading.Thread(target=trio.run, args=(self._run, net, port), daemon=True).start()
-        own_port = port.result()
-        self.ticket = ticket or str(own_port)
-        self._server = Address("127.0.0.1", int(self.ticket))
+        bound: Future[int] = Future()
+        threading.Thread(target=trio.run, args=(self._run, net, int(ticket or 0), bound), daemon=True).start()
+        self._port = bound.result(DEADLINE_S)
+        self.ticket = str(self._port)
+
+    @property
+    def is_host(self) -> bool:
+        return self._server_ip == _ip_of(self._seat)
 
     def is_settled(self) -> bool:
         return self.frame(0) is not None
 
     def frame(self, value: int) -> World | None:
-        if self._seat == 0:
-            self._inputs[0] = value
+        if self.is_host:
+            self._inputs[self._seat] = value
         else:
-            self._token.run_sync_soon(self._transport.send, INPUT.pack(self._seat, value), self._server)
-        return pickle.loads(self._latest) if self._latest else None  # from this benchmark's server
+            server = Address(self._server_ip, self._port)
+            self._token.run_sync_soon(self._transport.send, INPUT.pack(self._seat, value), server)
+        self._drawn_from, data = self._latest
+        return pickle.loads(data) if data else None  # from this benchmark's server
 
-    async def _run(self, net: NetSettings, port: Future[int]) -> None:
+    async def _run(self, net: NetSettings, port: int, bound: Future[int]) -> None:
         self._token = trio.lowlevel.current_trio_token()
-        self._transport = FaultyTransport(UdpTransport("127.0.0.1"), net.faults, time.monotonic)
-        port.set_result(self._transport.local_addresses[0].port)
+        self._transport = FaultyTransport(UdpTransport(_ip_of(self._seat), port), net.faults, time.monotonic)
+        bound.set_result(self._transport.local_addresses[0].port)
         async with trio.open_nursery() as nursery:
-            if self._seat == 0:
-                nursery.start_soon(self._serve)
-                nursery.start_soon(self._receive_inputs)
-            else:
-                nursery.start_soon(self._receive_states)
+            nursery.start_soon(self._host)
+            nursery.start_soon(self._receive_all)
 
-    async def _serve(self) -> None:
-        world = World()
-        began = trio.current_time()
+    async def _host(self) -> None:
+        if self.is_host:
+            await self._serve(World())
+
+    async def _serve(self, world: World, save: Callable[[World], object] | None = None) -> None:
+        began = trio.current_time() - world.ticks / RATE
         while True:
             await trio.sleep_until(began + world.ticks / RATE)
             world.update(self._inputs, 1 / RATE)
-            data = self._latest = pickle.dumps(world)
+            data = pickle.dumps(world)
+            self._latest = (_ip_of(self._seat), data)
             fragments = [data[at : at + FRAGMENT_SIZE] for at in range(0, len(data), FRAGMENT_SIZE)]
             for client in self._clients:
                 for number, fragment in enumerate(fragments):
                     self._transport.send(FRAGMENT.pack(world.ticks, number, len(fragments)) + fragment, client)
+            if save:
+                save(world)
 
-    async def _receive_inputs(self) -> None:
-        while True:
-            data, sender = await self._receive()
-            seat, value = INPUT.unpack(data)
-            self._inputs[seat] = value
-            self._clients.add(sender)
-
-    async def _receive_states(self) -> None:
-        current = 0
+    async def _receive_all(self) -> None:
+        current = None
         fragments: dict[int, bytes] = {}
         while True:
-            data, _ = await self._receive()
-            ticks, number, count = FRAGMENT.unpack_from(data)
-            if ticks != current:  # the emulated links do not reorder
-                current = ticks
-                fragments = {}
-            fragments[number] = data[FRAGMENT.size :]
-            if len(fragments) == count:
-                self._latest = b"".join(fragments.values())
+            data, sender = await self._receive()
+            if len(data) == INPUT.size:  # a fragment's header alone is longer
+                seat, value = INPUT.unpack(data)
+                self._inputs[seat] = value
+                self._clients.add(sender)
+            elif sender.ip == self._server_ip:
+                ticks, number, count = FRAGMENT.unpack_from(data)
+                if (sender, ticks) != current:  # the emulated links do not reorder
+                    current = (sender, ticks)
+                    fragments = {}
+                fragments[number] = data[FRAGMENT.size :]
+                if len(fragments) == count:
+                    self._latest = (sender.ip, b"".join(fragments.values()))
 
     async def _receive(self) -> tuple[bytes, Address]:
         while (datagram := self._transport.receive_nowait()) is None:
             await self._transport.wait_readable()
         return datagram
+
+
+class HostingPlayer(PlainPlayer):
+    """Adds `share_hosting` to the plain server. It polls at the frame rate, and saves in every tick."""
+
+    def __init__(self, seat: int, ticket: str, net: NetSettings) -> None:
+        port, _, code = ticket.partition(" ")
+        self._hosting = share_hosting(
+            Bounce.id,
+            name=f"Player {seat}",
+            code=code or None,
+            state_types=Bounce.state_types,
+            bind=_ip_of(seat),
+            settings=Settings(net=net),
+        )
+        self._loaded_tick = 0
+        self.servers_started = 0
+        super().__init__(seat, port, net)
+        self.ticket += f" {self._hosting.ticket}"
+
+    def is_settled(self) -> bool:
+        return super().is_settled() and self._hosting._room.failures_survived > 0
+
+    def await_migration(self) -> dict[str, Any]:
+        """Run the frame loop until it draws a state from a server other than the first player's."""
+        began = time.monotonic()
+        last_tick = 0
+        for frame in range(round(DEADLINE_S / FRAME_S)):
+            time.sleep(max(0.0, began + frame * FRAME_S - time.monotonic()))
+            world = self.frame(frame)
+            assert world is not None
+            if self._drawn_from != _ip_of(0):
+                return {"resumed_at": time.monotonic(), "last_tick": last_tick, "loaded_tick": self._loaded_tick}
+            last_tick = world.ticks
+        raise TimeoutError("no other server has sent a state")
+
+    async def _host(self) -> None:
+        server = trio.CancelScope()
+        async with trio.open_nursery() as nursery:
+            while True:
+                for event in self._hosting.poll():
+                    if isinstance(event, BecomeHost):
+                        server = trio.CancelScope()
+                        nursery.start_soon(self._serve_saved_world, event.epoch, server)
+                    elif isinstance(event, StopHost):
+                        server.cancel()
+                    elif isinstance(event, HostChanged):
+                        assert self._hosting.host_address is not None
+                        self._server_ip = self._hosting.host_address
+                await trio.sleep(FRAME_S)
+
+    async def _serve_saved_world(self, epoch: Epoch, scope: trio.CancelScope) -> None:
+        world = self._hosting.load() or World()
+        self._loaded_tick = world.ticks
+        self.servers_started += 1
+        with scope:
+            await self._serve(world, partial(self._hosting.save, epoch=epoch))
+
+
+def _ip_of(seat: int) -> str:
+    return f"127.0.0.{seat + 1}"
 
 
 def play(player: RoomPlayer | PlainPlayer, seat: int, duration_s: float) -> dict[str, Any]:
@@ -191,13 +267,14 @@ def play(player: RoomPlayer | PlainPlayer, seat: int, duration_s: float) -> dict
             ticks.append(world.ticks)
             changed_at = now
         latencies += [frame - sent for sent in range(len(latencies) + 1, world.inputs[seat] + 1)]
-    assert ticks == sorted(ticks), "a tick was undone"
+    assert isinstance(player, HostingPlayer) or ticks == sorted(ticks), "a tick was undone"
     took_s = time.monotonic() - began
     return {
         "states_per_s": len(ticks) / took_s,
         "ticks_per_s": (ticks[-1] - ticks[0] + 1) / took_s,
         "latency_frames": latencies,
         "standstill_s": standstill_s,
+        "has_migrated": isinstance(player, HostingPlayer) and player.servers_started != int(seat == 0),
         "cpu": (time.process_time() - cpu_began) / took_s,
     }
 
@@ -212,17 +289,19 @@ def _slow_down_disk(sync_s: float) -> None:
     SqliteStorage.write = write_slowly  # type: ignore[method-assign]  # a room opens its own storage
 
 
-def _run(*, is_plain: bool, seat: int, folder: str, ticket: str, link: str, seed: int, sync_s: float) -> None:
+def _run(*, kind: str, seat: int, folder: str, ticket: str, link: str, seed: int, sync_s: float) -> None:
     os.environ["FAILOVER_ROOMS"] = folder
     if sync_s:
         _slow_down_disk(sync_s)
-    kind = PlainPlayer if is_plain else RoomPlayer
-    player = kind(seat, ticket, NetSettings.emulating(link, seed=seed))
+    classes = {"room": RoomPlayer, "plain": PlainPlayer, "hosting": HostingPlayer}
+    player = classes[kind](seat, ticket, NetSettings.emulating(link, seed=seed))
     print(json.dumps({"number": 0, "ticket": player.ticket}), flush=True)
     for request in map(json.loads, sys.stdin):
         answer = {"number": request["number"]}
         if request["do"] == "settle":
             wait_for(player.is_settled, "a running match")
+        elif request["do"] == "await_migration":
+            answer |= player.await_migration()
         else:
             answer |= play(player, seat, request["duration_s"])
         print(json.dumps(answer), flush=True)
