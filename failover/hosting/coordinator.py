@@ -13,6 +13,7 @@ from failover import Host, Member
 from failover.hosting.availability import STEP_S, Availability, host_problem
 from failover.hosting.locator import Destination, HostUnavailable, Locator
 from failover.hosting.period import Period
+from failover.logs import player_logger
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.effects import StopReason
 from failover.rooms.host.proposer import CommandRunner
@@ -20,6 +21,11 @@ from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView, Signal
 from failover.rooms.session.options import RoomOptions
 
+log = player_logger()
+
+SLOW_SAVE_S = 2.0
+LAST_SAVE_S = 60.0
+"""How long closing waits for the pending saves. They fail much sooner if the other players are unreachable."""
 SERVER_STOP_S = 0.25
 """How long a handover waits for the program to close its server. The next host may need the same port."""
 SERVER_STOP_POLL_S = 0.005
@@ -102,9 +108,20 @@ class Coordinator:
     async def finish(self) -> None:
         """See `OwnServer`."""
         self._is_closing = True
-        if self.period is not None:
-            self.period.stop(StopReason.CLOSED.value)
-            await self.period.flush()
+        period = self.period
+        if period is None or not period.host.is_running():
+            return
+        period.stop(StopReason.CLOSED.value)
+        began = trio.current_time()
+        with trio.move_on_after(SLOW_SAVE_S) as first_wait:
+            await period.flush()
+        if first_wait.cancelled_caught:
+            log.warning("waiting for the last save to reach the other players")
+            with trio.move_on_at(began + LAST_SAVE_S):
+                await period.flush()
+        period.end(StopReason.CLOSED.value)
+        if period.has_failed_saves:
+            log.warning("closed before the last save was confirmed; the game may continue from an earlier one")
 
     async def _review_role(self, period: Period) -> NoReturn:
         while True:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 from collections import deque
 from collections.abc import AsyncIterator
@@ -35,8 +36,18 @@ from failover.rooms.values.conversion import Mismatch
 
 log = player_logger()
 
-_RoomNotice = (
-    rooms.PlayerChanged
+LEASE_GRACE_S = 0.5
+"""How long a poll leaves it to the room's thread to end a period whose lease has run out."""
+SLOW_CAPTURE_S = 0.015
+SLOW_CAPTURES_MAX = 100
+"""This many slow saves in a row cause a warning, if they take most of the program's time."""
+
+HostingEvent = (
+    BecomeHost
+    | StopHost
+    | HostChanged
+    | HostUnavailable
+    | rooms.PlayerChanged
     | rooms.Paused
     | rooms.Resumed
     | rooms.Split
@@ -46,7 +57,6 @@ _RoomNotice = (
     | rooms.ReachChanged
     | rooms.RoomClosed
 )
-HostingEvent = BecomeHost | StopHost | HostChanged | HostUnavailable | _RoomNotice
 """Any event that `Hosting.poll` returns. Except for the first three, `str(event)` is a sentence for the player."""
 
 
@@ -67,8 +77,8 @@ class Computer:
 class Hosting:
     """This computer's part in hosting a game. `share_hosting` and `open_hosting` return one.
 
-    Poll in one thread. Any thread may call the other methods. Only `close`, `leave`, and `poll` with a timeout
-    wait for the network.
+    Call `poll`, `load` and `resign` in one thread. Any thread may call the other methods. Only `close`, `leave`,
+    and `poll` with a timeout wait for the network.
     """
 
     def __init__(self, room: Room[Any], coordinator: Coordinator, store: WorldStore) -> None:
@@ -82,6 +92,9 @@ class Hosting:
         self._unread: deque[HostingEvent] = deque()
         self._is_prompt_used = False
         self._logged: set[HostUnavailable] = set()
+        self._lease_lost_at = math.inf
+        self._captured_at = -math.inf
+        self._slow_captures = 0
 
         # What the events so far have reported. A poll reports the difference from the coordinator's values, so a
         # slow reader skips whatever is already over.
@@ -148,12 +161,15 @@ class Hosting:
             epoch: The `BecomeHost.epoch` for which this server was started.
 
         Raises:
-            UsageError: The world cannot be stored or exceeds 10 MB, or this server has not called `load`.
+            UsageError: The world is None, cannot be stored or exceeds 10 MB, or this server has not called `load`.
         """
         if not isinstance(epoch, Epoch):
             raise UsageError(f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}")
         if world is None:
-            raise UsageError("cannot save None, which load() returns in a new game; create the world first")
+            raise UsageError(
+                "cannot save None, which load() returns in a new game; "
+                "pass the world, or {} if all of it is in stored(...) variables"
+            )
         with self._store_lock:
             period = self._period
             if period is None or period.epoch != epoch or period.stop_reason:
@@ -164,7 +180,10 @@ class Hosting:
                     "continue with its result"
                 )
             self._loaded = period
-            return period.save(self._store.capture(world))
+            began = self._coordinator.clock()
+            data = self._store.capture(world)
+            self._warn_if_slow(began, len(data))
+            return period.save(data)
 
     def resign(self, reason: object = "") -> None:
         """Give up the host role, for example because the server's port is taken. `StopHost` follows.
@@ -232,6 +251,11 @@ class Hosting:
         return self._room.ticket
 
     @property
+    def failures_survived(self) -> int:
+        """How many computers can freeze or lose their connection without a pause; see `Room.failures_survived`."""
+        return self._room.failures_survived
+
+    @property
     def survives_crash(self) -> bool:
         """Whether the game would continue if it crashed on any one computer; see `Room.survives_crash`."""
         return self._room.survives_crash
@@ -249,7 +273,8 @@ class Hosting:
     def close(self) -> None:
         """Commit the pending saves, hand over the host role, and disconnect. A `with` block does this for you.
 
-        Once the game has a save, the player keeps a copy, and can return with the same code and name.
+        On a slow link, this waits up to a minute for the saves. Once the game has a save, the player keeps a copy,
+        and can return with the same code and name.
         """
         self._is_closed = True
         self._room.close()
@@ -267,12 +292,13 @@ class Hosting:
 
     def _take_events(self) -> list[HostingEvent]:
         self._coordinator.served = self._period  # the program has handled any earlier `StopHost`
-        notices = [each for each in self._room.poll() if isinstance(each, _RoomNotice)]
+        notices = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
         if notices and isinstance(notices[-1], rooms.RoomClosed):
             self._is_closed = True
         if self._is_closed:
             self._problem = None
             return [*self._stop_serving(), *notices]
+        self._check_lease()
         events: list[HostingEvent] = []
         period = self._coordinator.period
         if period is not None and (period is not self._period or period.stop_reason):
@@ -281,6 +307,31 @@ class Hosting:
                 self._period = self._coordinator.served = period
                 events.append(BecomeHost(period.epoch))
         return [*events, *self._follow_host(), *notices]
+
+    def _check_lease(self) -> None:
+        """Stop the server even if one of the program's callbacks is blocking the room's thread."""
+        if self._period is None or self._period.host.is_running():
+            self._lease_lost_at = math.inf
+            return
+        now = self._coordinator.clock()
+        self._lease_lost_at = min(self._lease_lost_at, now)
+        if now - self._lease_lost_at >= LEASE_GRACE_S:
+            self._period.end(StopReason.LEASE_LOST.value)
+
+    def _warn_if_slow(self, began: float, size: int) -> None:
+        idle_s = began - self._captured_at
+        self._captured_at = self._coordinator.clock()
+        took_s = self._captured_at - began
+        if self._slow_captures == SLOW_CAPTURES_MAX:
+            return
+        self._slow_captures = self._slow_captures + 1 if took_s > max(SLOW_CAPTURE_S, idle_s) else 0
+        if self._slow_captures == SLOW_CAPTURES_MAX:
+            log.warning(
+                "each save takes %.0f ms for a world of %d kB, which slows the game; save less often, or store "
+                "large parts such as the map as bytes",
+                1000 * took_s,
+                size // 1000,
+            )
 
     def _stop_serving(self) -> list[StopHost]:
         period, self._period = self._period, None

@@ -17,7 +17,7 @@ from failover.hosting.world import WorldStore, game_class
 from failover.rooms import Room, SavedRoom, saved_rooms, tryout
 from failover.rooms.objects.catalog import is_entry
 from failover.rooms.opening import open_async, open_in_thread, room_options
-from failover.rooms.rules.schema import Schema
+from failover.rooms.rules.schema import PEOPLE_MAX, Schema
 from failover.rooms.session.options import RoomOptions
 
 LOWEST_FITNESS = 1
@@ -100,6 +100,7 @@ def _room_options(
     migrate: Callable[[Any, int], Any] | None,
     fitness: Callable[[], int | None] | None,
     poll_timeout_s: float,
+    max_players: int,
     options: dict[str, Any],
     **attributes: object,
 ) -> RoomOptions:
@@ -110,9 +111,12 @@ def _room_options(
             raise UsageError(f"{label} must be a function, got {function!r}")
     if not isinstance(poll_timeout_s, int | float) or not poll_timeout_s >= 1:
         raise UsageError(f"poll_timeout_s must be a number of seconds, 1 or more, got {poll_timeout_s!r}")
+    if type(max_players) is not int or not 1 <= max_players <= PEOPLE_MAX:
+        raise UsageError(f"max_players must be an integer from 1 to {PEOPLE_MAX}, got {max_players!r}")
     if migrate is not None:
         attributes["migrate"] = staticmethod(migrate)
-    schema = Schema(game_class(game_id, state_types=state_types, **attributes), object_store=WorldStore)
+    game = game_class(game_id, state_types=state_types, max_players=max_players, **attributes)
+    schema = Schema(game, object_store=WorldStore)
     coordinator = Coordinator(math.inf if tryout.is_active() else poll_timeout_s)  # for breakpoints
 
     def rate_fitness() -> int | None:

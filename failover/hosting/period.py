@@ -10,14 +10,17 @@ from __future__ import annotations
 
 import math
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
+from contextlib import ExitStack
+from functools import partial
 from typing import NoReturn
 
 import trio
 
-from failover import Host, NotHost, OutcomeUnknown
+from failover import Host, NotHost, OutcomeUnknown, UsageError
 from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import Save
 from failover.rooms.protocol.view import RoomView, Signal
 from failover.rooms.reply import Reply, trio_caller
@@ -38,8 +41,9 @@ def refused_save() -> Reply[None]:
 class _SaveReply(Reply[None]):
     """Reports that the program is waiting for it. `result` and `await` call these methods too."""
 
-    def __init__(self, on_wait: Callable[[Reply[None]], None]) -> None:
+    def __init__(self, on_wait: Callable[[Reply[None]], None], committing_thread: int) -> None:
         super().__init__()
+        self._committing_thread = committing_thread
         self._on_wait = on_wait
 
     def done(self) -> bool:
@@ -47,7 +51,11 @@ class _SaveReply(Reply[None]):
         return super().done()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
-        self._report_wait()
+        if not self.done() and timeout != 0 and threading.get_ident() == self._committing_thread:
+            raise UsageError(
+                "waiting for this save would block the thread that commits it; use add_done_callback inside a "
+                "callback, and `await reply` under trio"
+            )
         return super().exception(timeout)
 
     def add_done_callback(self, fn: Callable[[Future[None]], object]) -> None:
@@ -69,9 +77,11 @@ class Period:
         self.world = room.game if room.match else None
         """The latest encoded world, confirmed or not, or None if nothing was ever saved."""
         self.has_saved = False
+        self.has_failed_saves = False
         self.stop_reason = ""
         """`StopHost.reason`, or "" while saves are accepted."""
         self._run_soon = trio_caller()
+        self._thread = threading.get_ident()
         self._changed = Signal()
         self._lock = threading.Lock()
         self._waiting: list[Reply[None]] = []
@@ -83,7 +93,7 @@ class Period:
 
     def save(self, world: bytes) -> Reply[None]:
         """Replace the waiting save."""
-        reply = _SaveReply(self._hurry)
+        reply = _SaveReply(self._hurry, self._thread)
         with self._lock:
             if self.stop_reason:
                 return refused_save()
@@ -108,6 +118,18 @@ class Period:
             self.stop_reason = self.stop_reason or reason
             self._is_urgent = True
         self._run_soon(self._changed.notify)
+
+    def end(self, reason: str) -> None:
+        """Fail the pending saves, because this member is no longer the host."""
+        with self._lock:
+            self.stop_reason = self.stop_reason or reason
+            in_flight, self._in_flight = self._in_flight, []
+            waiting, self._waiting = self._waiting, []
+            self.has_failed_saves |= bool(in_flight or waiting)
+        self._run_soon(self._changed.notify)
+        calls = [partial(each.set_exception, OutcomeUnknown(UNCONFIRMED)) for each in in_flight]
+        calls += [partial(each.set_exception, NotHost(NO_EFFECT)) for each in waiting]
+        _call_all(calls)
 
     def _hurry(self, reply: Reply[None]) -> None:
         with self._lock:
@@ -135,17 +157,6 @@ class Period:
         while self._waiting or self._in_flight:
             await self._changed.wait()
 
-    def end(self, reason: str) -> None:
-        """Fail the pending saves, because this member is no longer the host."""
-        self.stop(reason)
-        with self._lock:
-            in_flight, self._in_flight = self._in_flight, []
-            waiting, self._waiting = self._waiting, []
-        for reply in in_flight:
-            reply.set_exception(OutcomeUnknown(UNCONFIRMED))
-        for reply in waiting:
-            reply.set_exception(NotHost(NO_EFFECT))
-
     async def _commit_waiting(self, proposer: CommandRunner) -> None:
         with self._lock:
             world = self.world
@@ -153,9 +164,16 @@ class Period:
             self._is_urgent = False
         if world is None or not self._in_flight:  # `end` has failed the save meanwhile
             return
-        await proposer.commit(Save(world))
+        answer = parse_answer_untrusted(await proposer.commit(Save(world)))
+        assert answer.outcome.error is None, answer.outcome.error
         with self._lock:
             confirmed, self._in_flight = self._in_flight, []
-        for reply in confirmed:
-            reply.set_result(None)
         self._changed.notify()
+        _call_all([partial(each.set_result, None) for each in confirmed])
+
+
+def _call_all(calls: Sequence[Callable[[], None]]) -> None:
+    """Make the calls in order, even if one raises an exception, as when a reply's callback calls `sys.exit`."""
+    with ExitStack() as stack:
+        for call in reversed(calls):
+            stack.callback(call)

@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, TypeVar
 
 from failover import UsageError
 from failover.rooms.game import Game, GameContext
 from failover.rooms.objects.encoding import Numbering
+from failover.rooms.objects.outside import label_of, variables
 from failover.rooms.objects.variables import WholeState
 from failover.rooms.objects.writer import Written
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.object_store import TRIAL_OBJECTS_MIN, TRIAL_TIME_SHARE, ObjectStore
+from failover.rooms.values.conversion import Mismatch
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
 
 T = TypeVar("T")
 
+TRIAL_GROWTH = 1.25
+"""A large world gets another trial load only after it has grown by this factor, instead of in every frame."""
 ID_SUFFIX = "+hosting"
 """Keeps the players and saves of an ordinary room with the same id apart, because its rules would run on them."""
 
@@ -50,6 +55,8 @@ class WorldStore(ObjectStore):
         self._numbering = Numbering()
         self._unused_variables: dict[str, Any] = {}
         self._loadable_forms: set[bytes] = set()
+        self._trial_size: float = TRIAL_OBJECTS_MIN
+        self._owner_sizes: list[int] = []
         self._latest = b""
         """The encoding of the world that was last captured or restored."""
         self._latest_stored = b""
@@ -58,6 +65,7 @@ class WorldStore(ObjectStore):
     def capture(self, world: object) -> bytes:
         """Encode the program's world. Raises Mismatch if the next host could not load it."""
         written = self._write_world(world)
+        self._warn_of_unsaved_variables()
         if written.data != self._latest:
             self._check_loadable(written)
             self._warn_of_globals(world, written)
@@ -70,7 +78,10 @@ class WorldStore(ObjectStore):
         whole = self._whole(loaded)
         self._unused_variables = self.variables.adopt(whole.variables)
         self._numbering = loaded.numbering
-        self._latest = self._write_world(whole.state).data
+        self._constants.accept_changes()  # the client made these, or a server whose saves were refused
+        self._latest = data
+        with suppress(Mismatch):  # the next save reports this
+            self._latest = self._write_world(whole.state).data
         self._latest_stored = data
         return whole.state
 
@@ -82,8 +93,9 @@ class WorldStore(ObjectStore):
         """Do nothing, because the room keeps no objects."""
 
     def dump(self, state: object) -> bytes:
-        """Encode a migrated world. A constant that has changed is not taken for the work of drawing code."""
+        """Encode a migrated world. Unlike a room, this cannot tell which attributes belong to drawing code."""
         assert isinstance(state, WholeState)
+        self._constants.accept_changes()
         data = self._write(state, Numbering()).data
         self._read(data, TRIAL_TIME_SHARE)
         return data
@@ -96,13 +108,35 @@ class WorldStore(ObjectStore):
 
     def _check_loadable(self, written: Written) -> None:
         forms = written.numbering.codes.keys()
-        if written.is_delicate or len(written.objects) >= TRIAL_OBJECTS_MIN or not forms <= self._loadable_forms:
+        if written.is_delicate or len(written.objects) >= self._trial_size or not forms <= self._loadable_forms:
             self._read(written.data, TRIAL_TIME_SHARE)
             self._loadable_forms.update(forms)
+            self._trial_size = max(self._trial_size, TRIAL_GROWTH * len(written.objects))
+
+    def _warn_of_unsaved_variables(self) -> None:
+        """A room's tests find these, but no test runs a game's own server."""
+        sizes = [len(vars(each.owner)) for each in self._catalog.stored]
+        if sizes == self._owner_sizes:
+            return
+        self._owner_sizes = sizes
+        for entry in self._catalog.stored:
+            for name in sorted(set(entry.names) - vars(entry.owner).keys()):
+                self._notices.warn(
+                    f"stored(...) names {label_of(entry.owner, name)}, which does not exist; correct the name, or "
+                    "give the variable an initial value"
+                )
+            if entry.names:
+                continue
+            for name in variables(self._catalog, entry.owner):
+                if not name.isupper() and not self.variables.includes(entry.owner, name):
+                    self._notices.warn(
+                        f"{label_of(entry.owner, name)} is not saved, because it did not exist when the game was "
+                        "opened; give it an initial value, or name it in stored(...)"
+                    )
 
     def _warn_of_globals(self, world: object, written: Written) -> None:
         """A server often keeps its world in globals, which it assigns after loading. Those need no warning."""
-        parts = [world]
+        parts = [world, *self.variables.current().values()]
         if type(world) is dict:
             parts += world.values()
         elif type(world) is tuple or type(world) is list:

@@ -61,6 +61,11 @@ class Constants:
                 "put a copy of it in the state, or declare the changed attribute with transient(...)"
             )
 
+    def accept_changes(self) -> None:
+        """Take the current contents as the original ones. Unlike `watching`, this excuses no later change."""
+        for key in self._original:
+            self._original[key] = self._refresh(key)
+
     def _note_drawing(self) -> None:
         if not self._has_started:
             self._latest = self._original.copy()

@@ -91,6 +91,7 @@ def stored(owner: type | ModuleType, /, *names: str) -> object:
 
     For example: `stored(Bullet, "count")`. Each match starts with a copy of their values. They have the match's
     values only while the rules, `view` or `actions` run, so return from `view` what the drawing code needs.
+    With `share_hosting`, they remain ordinary variables, which `save` reads and `load` assigns.
 
     Args:
         owner: The class or the module.
@@ -108,7 +109,8 @@ def room_clock(module: ModuleType, /) -> object:
 
     In that module, `time.time`, `time.monotonic`, `time.perf_counter`, `datetime.now` and
     `pygame.time.get_ticks` then follow `ctx.time`. Outside the rules, they follow the clock of the room whose
-    view the program last read, so drawing code can show a countdown.
+    view the program last read, so drawing code can show a countdown. With `share_hosting`, they always follow
+    the game's clock, which starts near zero and stops while there is no host.
     """
     if not isinstance(module, ModuleType) or module.__name__ in ("time", "datetime", "pygame", "pygame.time"):
         raise UsageError(f"room_clock takes the module of your game that reads the time, got {module!r}")

@@ -57,6 +57,10 @@ class StoredVariables:
     def __bool__(self) -> bool:
         return bool(self._places)
 
+    def includes(self, owner: object, name: str) -> bool:
+        """Return whether a variable of a module or a class is stored."""
+        return (owner, name) in self._places.values()
+
     def current(self) -> dict[str, Any]:
         """Return the values of the variables that exist."""
         with _LOCK:

@@ -40,7 +40,7 @@ class OwnServer(Protocol):
         """Run while the member is the host. The state fits this program, but `attach` may be yet to come."""
 
     async def finish(self) -> None:
-        """Complete the pending work, because the room is closing."""
+        """Complete the pending work in a bounded time, because the room is closing."""
 
 
 @dataclass(frozen=True)

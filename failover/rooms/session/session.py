@@ -267,9 +267,9 @@ class Session:
     async def _depart(self, member: Member[RoomView]) -> None:
         """Give the pending calls some time to be answered, and then leave the cluster if the seat is not kept."""
         link = self.link
+        if self._options.own_server is not None:
+            await self._options.own_server.finish()
         with trio.move_on_after(CLOSE_TIMEOUT_S):
-            if self._options.own_server is not None:
-                await self._options.own_server.finish()
             await link.notifier.wait_until(lambda: link.outbox.is_empty or link.connectivity.paused)
         should_leave = departure.should_leave(self._options.schema, link, wants_to_leave=self._wants_to_leave)
         if should_leave and self._may_leave and await departure.leave(member):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import socket
+import sys
 
 import pytest
 import trio
@@ -144,6 +145,45 @@ async def test_a_bad_save_raises_at_once_and_changes_nothing(arena):
     with pytest.raises(UsageError, match="epoch must be"):
         ada.hosting.save(ada.epoch, "swapped")
     assert ada.hosting.load() == "good"
+
+
+async def test_closing_waits_for_a_slow_save_and_says_so(arena, caplog):
+    (ada,) = await arena.gather(1)
+    ada.laptop.disk.hang()
+    reply = ada.save("last")
+    ada.laptop.closing.set()
+    await trio.sleep(10)
+    assert "waiting for the last save" in caplog.text
+    ada.laptop.disk.repair()
+    await reply
+
+
+async def test_closing_reports_a_save_that_was_not_confirmed(arena, caplog):
+    ada, _ = await arena.gather(2)
+    ada.laptop.turn_wifi_off()
+    ada.save("last")
+    await ada.laptop.close()
+    assert "closed before the last save was confirmed" in caplog.text
+
+
+async def test_blocking_the_thread_that_commits_raises_instead_of_hanging(arena):
+    (ada,) = await arena.gather(1)
+    with pytest.raises(UsageError, match="would block"):
+        ada.save("world").result(1)
+
+
+async def test_polling_alone_fails_every_save_and_stops_a_server_without_a_lease(arena):
+    ada, *_ = await arena.gather(3)
+    ada.save(1).add_done_callback(lambda _: sys.exit())
+    reply = ada.save(2)
+    ada.laptop.asleep_s += 60  # without an await, the room's tasks cannot run
+    ada.poll()
+    ada.laptop.asleep_s += 1
+    with pytest.raises(SystemExit):
+        ada.poll()
+    ada.poll()
+    assert isinstance(reply.exception(0), NotHost)
+    assert [each.reason for each in ada.seen(StopHost)] == ["lease lost"]
 
 
 async def fork(arena, world):

@@ -52,6 +52,38 @@ async def test_a_changed_constant_is_refused_because_only_its_name_is_saved(aren
         ada.save(model.TEMPLATE)
 
 
+async def test_a_constant_that_a_client_has_changed_does_not_make_the_save_unreadable(arena, model):
+    ada, ben = await arena.gather(2, state_types=[model])
+    await ada.save([model.TEMPLATE])
+    model.TEMPLATE.frame = 1
+    await ada.laptop.close()
+    assert (await host_among(ben)).world == [model.TEMPLATE]
+    await ben.save([model.TEMPLATE, "next"])
+
+
+async def test_a_variable_that_stored_misses_causes_a_warning(arena, model, caplog):
+    (ada,) = await arena.gather(1, state_types=[model, stored(model), stored(model.Bullet, "cuont")])
+    await ada.save({})
+    model.started_at = 5
+    await ada.save({})
+    misspelled, late = [each.message for each in caplog.records if each.levelname == "WARNING"]
+    assert "Bullet.cuont, which does not exist" in misspelled
+    assert "model.started_at is not saved" in late
+
+
+async def test_saves_that_slow_the_game_cause_one_warning(arena, model, caplog):
+    def dump_slowly(bullet):
+        ada.laptop.asleep_s += 0.02
+
+    entry = adapter(model.Bullet, dump=dump_slowly, load=lambda _: model.Bullet())
+    (ada,) = await arena.gather(1, state_types=[entry])
+    for pause_s, warnings in [(0.03, 0), (0.001, 1), (0.001, 1)]:
+        for _ in range(110):
+            await ada.save(model.Bullet())
+            await trio.sleep(pause_s)
+        assert caplog.text.count("each save takes 20 ms") == warnings
+
+
 async def test_a_world_in_a_global_causes_no_warning(arena, model, caplog):
     (ada,) = await arena.gather(1, state_types=[model])
     await ada.save({"bullet": model.latest})
