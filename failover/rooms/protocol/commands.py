@@ -171,10 +171,7 @@ class BotMove:
 
 @dataclass(frozen=True)
 class Save:
-    """Replaces the game's state, for `failover.hosting`. The answer's value is whether that has changed it.
-
-    It is never sent. Its encoding omits the state, and only marks a change as play.
-    """
+    """Replaces the game's state, for `failover.hosting`. The answer's value is whether that has changed it."""
 
     state: bytes
 
@@ -311,7 +308,7 @@ def _to_plain(command: Command) -> list[object]:  # noqa: PLR0912  # one branch 
         case BotMove():
             return ["bot", command.seat, *_move_fields(command.move)]
         case Save():
-            return ["save"]
+            return ["save", command.state]
         case AnnounceGateway():
             return ["gateway", command.addresses, command.public_id, command.guest_code]
         case GuestJoin():
@@ -365,6 +362,8 @@ def _from_plain(plain: object, *, is_nested: bool = False) -> Command:  # noqa: 
             return Expire(key)
         case ["bot", int(seat), int(match), str(name), bytes(arguments)]:
             return BotMove(seat, Move(match, name, arguments))
+        case ["save", bytes(state)]:
+            return Save(state)
         case ["gateway", list(addresses), str(public_id), str(guest_code)]:
             if all(isinstance(each, str) for each in addresses):
                 return AnnounceGateway(tuple(addresses), public_id, guest_code)

@@ -23,7 +23,7 @@ def record_of(command: Command, answer: Answer) -> object:
     if isinstance(command, commands.Move) or is_guest_move(command):
         return commands.encode_command(command)
     if isinstance(command, commands.Save) and answer.outcome.value:
-        return commands.encode_command(command)
+        return commands.encode_command(commands.Save(b""))  # the delta already holds the state
     if isinstance(command, commands.Batch) and answer.outcome.error is None:
         count = len(answers.batch_outcomes(answer.outcome))
         return commands.plain_moves(command)[:count]

@@ -259,7 +259,7 @@ class Schema:
         return self.methods[role][name]
 
 
-def schema_of(kind: type[Game[Any]]) -> Schema:
+def schema_of(kind: type[Any]) -> Schema:
     """Return the schema of a game class. Raises UsageError if the class is incomplete or invalid."""
     if not (isinstance(kind, type) and issubclass(kind, Game)):
         raise UsageError(f"the game must be a subclass of Game (the class itself, not an instance), got {kind!r}")
