@@ -85,7 +85,7 @@ class Proposer:
         self._schema = schema
         self._host = host
         self._referee = Referee(schema, log.on_bug, live=live, earliest_member=lambda: member_presence(host)[0].id)
-        self._log = log
+        self.log = log
         self._ticker = Ticker(schema)
         self._must_stop_clock = is_resuming and schema.game.stop_clock_on_resume
         self.deadline = math.inf
@@ -247,7 +247,7 @@ class Proposer:
         pace = Pace(
             elapsed_s=lambda: trio.current_time() - began,
             batch_s=min(max(BATCH_SHARE * idle_s, BATCH_MIN_S), BATCH_MAX_S),
-            on_behind=self._log.on_behind,
+            on_behind=self.log.on_behind,
         )
         stall_s = STALL_S
         if ticker is not None:
