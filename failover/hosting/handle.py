@@ -182,7 +182,7 @@ class Hosting:
             self._loaded = period
             began = self._coordinator.clock()
             data = self._store.capture(world)
-            self._warn_if_slow(began, len(data))
+            self._warn_if_slow(began, world, len(data))
             return period.save(data)
 
     def resign(self, reason: object = "") -> None:
@@ -318,7 +318,7 @@ class Hosting:
         if now - self._lease_lost_at >= LEASE_GRACE_S:
             self._period.end(StopReason.LEASE_LOST.value)
 
-    def _warn_if_slow(self, began: float, size: int) -> None:
+    def _warn_if_slow(self, began: float, world: object, size: int) -> None:
         idle_s = began - self._captured_at
         self._captured_at = self._coordinator.clock()
         took_s = self._captured_at - began
@@ -327,10 +327,10 @@ class Hosting:
         self._slow_captures = self._slow_captures + 1 if took_s > max(SLOW_CAPTURE_S, idle_s) else 0
         if self._slow_captures == SLOW_CAPTURES_MAX:
             log.warning(
-                "each save takes %.0f ms for a world of %d kB, which slows the game; save less often, or store "
-                "large parts such as the map as bytes",
+                "each save takes %.0f ms for a world of %d kB, so saving this often slows the game; %s",
                 1000 * took_s,
                 size // 1000,
+                self._store.largest_part_of(world),
             )
 
     def _stop_serving(self) -> list[StopHost]:

@@ -67,7 +67,13 @@ class WorldStore(ObjectStore):
         written = self._write_world(world)
         self._warn_of_unsaved_variables()
         if written.data != self._latest:
-            self._check_loadable(written)
+            try:
+                if not self._latest:
+                    self._check_static(self._whole_world(world), written)
+                self._check_loadable(written)
+            except Mismatch:
+                self._numbering.static = None  # so that the next save checks the static parts again
+                raise
             self._warn_of_globals(world, written)
             self._latest = self._latest_stored = written.data
         return self._latest_stored
@@ -100,18 +106,25 @@ class WorldStore(ObjectStore):
         self._read(data, TRIAL_TIME_SHARE)
         return data
 
+    def largest_part_of(self, world: object) -> str:
+        """Like `largest_part`, for the program's world."""
+        return self._advice.largest_part(self._whole_world(world))
+
+    def _whole_world(self, world: object) -> WholeState:
+        return WholeState(world, self.variables.current() | self._unused_variables)
+
     def _write_world(self, world: object) -> Written:
-        whole = WholeState(world, self.variables.current() | self._unused_variables)
-        written = self._write(whole, self._numbering)
+        written = self._write(self._whole_world(world), self._numbering)
         self._numbering = written.numbering
         return written
 
     def _check_loadable(self, written: Written) -> None:
-        forms = written.numbering.codes.keys()
-        if written.is_delicate or len(written.objects) >= self._trial_size or not forms <= self._loadable_forms:
-            self._read(written.data, TRIAL_TIME_SHARE)
+        forms = {form for each in (written, written.static) if each for form in each.numbering.codes}
+        size = len(written.all_objects)
+        if written.is_delicate or size >= self._trial_size or not forms <= self._loadable_forms:
+            self._try_loading(written.data)
             self._loadable_forms.update(forms)
-            self._trial_size = max(self._trial_size, TRIAL_GROWTH * len(written.objects))
+            self._trial_size = max(self._trial_size, TRIAL_GROWTH * size)
 
     def _warn_of_unsaved_variables(self) -> None:
         """A room's tests find these, but no test runs a game's own server."""
@@ -141,4 +154,4 @@ class WorldStore(ObjectStore):
             parts += world.values()
         elif type(world) is tuple or type(world) is list:
             parts += world
-        self._globals.check(written.objects, reassigned=parts)
+        self._globals.check(written.all_objects, reassigned=parts)

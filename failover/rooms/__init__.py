@@ -74,7 +74,7 @@ from failover.rooms.game import (
     timer,
 )
 from failover.rooms.local import LocalRoom
-from failover.rooms.objects.declarations import adapter, room_clock, stored, transient
+from failover.rooms.objects.declarations import adapter, room_clock, static, stored, transient
 from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
 from failover.rooms.reply import Reply
 from failover.rooms.room import Room
@@ -121,6 +121,7 @@ __all__ = [
     "resume_room",
     "room_clock",
     "saved_rooms",
+    "static",
     "stored",
     "tick",
     "timer",

@@ -445,8 +445,8 @@ class Game(Generic[State]):
 
     With this list, the state keeps its objects as they are, with subclasses, shared references and cycles, and
     needs no annotations. The list can also hold functions, `adapter(...)`, `transient(...)`, `stored(...)`,
-    `room_clock(...)`, and dicts that give names to constants or former names to classes. It does not affect the
-    lobby, events or a move's arguments.
+    `static(...)`, `room_clock(...)`, and dicts that give names to constants or former names to classes. It does
+    not affect the lobby, events or a move's arguments.
     """
     # Pyright would not match `lobby_type` and `live_type` to `GameTypes` if they were declared as ClassVar.
     lobby_type: Any = None

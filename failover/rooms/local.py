@@ -245,7 +245,8 @@ class LocalRoom(Generic[State]):
         raise UsageError(f"there is no player or spectator named {seat!r}")
 
     def _frame(self, me: Player | None = None) -> Frame:
-        return Frame(self._schema, self._room, me)
+        reader = self._readers.get(me.id) if me else None
+        return Frame(self._schema, self._room, me, reader.cache if reader else None)
 
     def _set_connected(self, player: Player, is_connected: bool) -> None:
         self._members[player.id] = Presence(player.id, player.name, is_connected)

@@ -66,7 +66,7 @@ PAGES = {
         "failover.rooms",
         "Everything that a game with a lobby, seats and timers needs. Start with the"
         " [tutorial](../../rooms/tutorial.md).",
-        "Game move lobby_move tick timer action Action adapter transient stored room_clock"
+        "Game move lobby_move tick timer action Action adapter transient stored static room_clock"
         " InvalidMove GameContext Player RoomHost create_room join_room"
         " resume_room open_room list_rooms saved_rooms SavedRoom Room Reply StateChanged PhaseChanged GameEvent"
         " EventsMissed PlayerChanged SeatRequested SeatMoved MoveRejected RulesFailed HostMigrated"

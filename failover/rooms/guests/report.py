@@ -12,6 +12,7 @@ from failover.rooms.failures import is_interruption
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
 from failover.rooms.guests.options import SECURE
+from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.player.frame import Frame
 from failover.rooms.protocol.answers import bug_reason, public_reason
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, RoomState
@@ -32,6 +33,7 @@ class Reporter:
         self._schema = schema
         self._game = schema.game
         self.title = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(schema.game).__name__)
+        self._cache = StaticCache()
         self._revision = -1
         self._shared = ""
         self._reports: dict[bytes, str] = {}
@@ -103,7 +105,9 @@ class Reporter:
             "player": _player(room, room.as_current(guest, self._game)),
             "seat": None if guest.is_spectator else guest.seat,
             "number": room.guests[guest.id].number,
-            "view": self._guarded(view, lambda: to_json(Frame(self._schema, room, guest).view), problems),
+            "view": self._guarded(
+                view, lambda: to_json(Frame(self._schema, room, guest, self._cache).view), problems
+            ),
             "actions": self._guarded(actions, lambda: self._actions(room, guest), problems) or [],
             "notice": public_reason(next(iter(problems), room.refusals.get(guest.id) or room.start_refusal)),
         }
@@ -123,7 +127,7 @@ class Reporter:
             return None
 
     def _actions(self, room: RoomState, guest: Player) -> list[dict[str, Any]]:
-        offers = match_offers(self._schema, room, guest)
+        offers = match_offers(self._schema, room, guest, self._cache)
         offered = {each.move for each in offers}
         offers += [each for each in lobby_offers(self._schema, room) if each.move not in offered]
         return list(map(_describe, offers))

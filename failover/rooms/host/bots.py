@@ -17,6 +17,7 @@ from failover.rooms.failures import is_interruption, leaves, message_of
 from failover.rooms.game import InvalidMove, Player, RoomRandom
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.host.stalls import off_the_clock
+from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import BotMove, Move
 from failover.rooms.protocol.view import RoomView
@@ -127,10 +128,12 @@ class _MatchHost:
         self._match = match
         self._call = call
         self._draws = itertools.count()
+        # A turn-based bot may try out moves on several copies at once, and has the time to load each one whole.
+        self._cache = StaticCache() if schema.tick_rates else None
 
     @property
     def state(self) -> Any:
-        return self._schema.load(self._host.state.room)
+        return self._schema.load_whole(self._host.state.room, cache=self._cache).state
 
     @property
     def players(self) -> tuple[Player, ...]:
@@ -162,7 +165,7 @@ class _MatchHost:
 
     async def send_random(self, seat: int) -> bool:
         room = self._host.state.room
-        offers = match_offers(self._schema, room, room.players[seat])
+        offers = match_offers(self._schema, room, room.players[seat], self._cache)
         if not offers:
             await trio.lowlevel.checkpoint()
             return False

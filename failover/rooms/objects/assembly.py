@@ -10,7 +10,7 @@ In a cycle, no object is innermost, so a container that fails is retried, and th
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from failover.rooms.failures import is_interruption
@@ -18,7 +18,7 @@ from failover.rooms.objects.arrays import check_collisions
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.deadline import Deadline, OutOfTime
 from failover.rooms.objects.forms import Form
-from failover.rooms.objects.graph import Node, check_nesting, post_order, too_deep
+from failover.rooms.objects.graph import Node, Weight, check_nesting, post_order, too_deep
 from failover.rooms.values.shapes import DEPTH_MAX, Mismatch
 
 
@@ -71,7 +71,7 @@ class Assembly:
         """The ready containers that must wait for the others."""
         self._hashed: list[Node] = []
 
-    def run(self) -> None:
+    def run(self, static_weights: Callable[[], dict[int, Weight]]) -> None:
         """Build everything. Raises Mismatch or OutOfTime."""
         for node in self._nodes.values():
             self._prepare(node)
@@ -80,7 +80,8 @@ class Assembly:
         if self._delicate:
             edges = {row: node.targets.values() for row, node in self._nodes.items()}
             order = post_order(edges, [row for row, node in self._nodes.items() if not node.is_built])
-            check_nesting([self._nodes[row] for row in order if row in edges], self._contents, self._deadline)
+            nodes = [self._nodes[row] for row in order if row in edges]
+            check_nesting(nodes, self._contents, static_weights(), self._deadline)
             while self._delicate:
                 built += self._build_delicate(order)
         for node in self._nodes.values():

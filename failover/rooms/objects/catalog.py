@@ -17,7 +17,7 @@ from failover.rooms.game import Game
 from failover.rooms.objects import classes
 from failover.rooms.objects.arrays import numpy_codecs
 from failover.rooms.objects.codecs import CONTAINERS, Codec, value_codec
-from failover.rooms.objects.declarations import Declaration, RoomClock, Stored, Transient, TypeAdapter
+from failover.rooms.objects.declarations import Declaration, RoomClock, Static, Stored, Transient, TypeAdapter
 from failover.rooms.objects.encoding import ATOMS, FormName
 from failover.rooms.objects.foreign import foreign_codecs
 from failover.rooms.objects.kinds import Kind, codec_for
@@ -41,6 +41,7 @@ class Catalog:
         self.codecs = {each.cls: each for each in (*CONTAINERS, *foreign_codecs(), *numpy_codecs())}
         self.transients: list[Transient] = []
         self.stored: list[Stored] = []
+        self.statics: list[Static] = []
         self.clocked: list[types.ModuleType] = []
         """The modules that use the room's clock."""
         self.tables: dict[str, Sequence[Any]] = {}
@@ -155,6 +156,8 @@ class Catalog:
             self.transients.append(entry)
         elif isinstance(entry, Stored):
             self.stored.append(entry)
+        elif isinstance(entry, Static):
+            self.statics.append(entry)
         elif isinstance(entry, RoomClock):
             self.clocked.append(entry.module)
         elif inspect.isroutine(entry):
@@ -165,7 +168,8 @@ class Catalog:
         else:
             raise UsageError(
                 "state_types can list modules, classes, functions, adapter(...), transient(...), stored(...), "
-                f'room_clock(...) and dicts of names such as {{"CARDS": model.CARDS}}, got {entry!r:.80}'
+                'static(...), room_clock(...) and dicts of names such as {"CARDS": model.CARDS}, '
+                f"got {entry!r:.80}"
             )
 
     def _add_module(self, module: types.ModuleType) -> None:

@@ -10,7 +10,7 @@ from types import FrameType
 from typing import Any
 
 from failover.rooms.objects.catalog import Catalog
-from failover.rooms.objects.encoding import decode_tables_untrusted
+from failover.rooms.objects.encoding import values_in_untrusted
 from failover.rooms.objects.modules import GameModules
 from failover.rooms.objects.notices import Notices
 from failover.rooms.objects.suggestions import Suggester
@@ -87,12 +87,12 @@ def _is_clock(function: Any) -> bool:
 
 def _holds_reading(written: Written, clock: Callable[[], Any]) -> bool:
     if clock.__name__ in _DATETIME_CLOCKS:
-        if datetime.datetime in map(type, written.objects.values()):
+        if datetime.datetime in map(type, written.all_objects.values()):
             return True
         now = clock().timestamp()
     else:
         now = clock() / _CLOCKS[clock.__name__]
-    numbers = [each for each in decode_tables_untrusted(written.data).values if type(each) in (int, float)]
+    numbers = [each for each in values_in_untrusted(written.data) if type(each) in (int, float)]
     if now > 1e9:  # a date is recognizable in any unit, and from far away
         return any(_has_near(numbers, now * unit, 86_400 * unit) for unit in (1, 1e3, 1e9))
     unit = _CLOCKS[clock.__name__]

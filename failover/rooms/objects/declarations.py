@@ -45,7 +45,15 @@ class RoomClock:
     module: ModuleType
 
 
-Declaration = TypeAdapter | Transient | Stored | RoomClock
+@dataclass(frozen=True)
+class Static:
+    """The result of `static`."""
+
+    owner: type | ModuleType
+    name: str
+
+
+Declaration = TypeAdapter | Transient | Stored | RoomClock | Static
 
 
 def adapter(cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any], T]) -> object:
@@ -102,6 +110,25 @@ def stored(owner: type | ModuleType, /, *names: str) -> object:
             f'stored takes a class or a module, and names, as in stored(Bullet, "count"), got {(owner, *names)!r}'
         )
     return Stored(owner, names)
+
+
+def static(owner: type | ModuleType, name: str, /) -> object:
+    """Return an entry for `Game.state_types` that marks a large part of the state that rarely changes.
+
+    For example: `static(World, "map")`. The part is encoded only when it has changed, and a player's views share
+    it until then, so drawing code should only read it. The rules may change it, but such a call is slow. Other
+    objects may refer to the objects inside it, but those must not refer to the rest of the state.
+
+    Args:
+        owner: The class, which includes its subclasses. For a key, `dict`. For a `stored` global, the module.
+        name: The name of the attribute, the key or the variable.
+    """
+    if not isinstance(owner, type | ModuleType) or not isinstance(name, str) or "." in name:
+        raise UsageError(
+            f'static takes a class and the name of one of its attributes, as in static(World, "map"), '
+            f"got {owner!r:.80} and {name!r:.80}"
+        )
+    return Static(owner, name)
 
 
 def room_clock(module: ModuleType, /) -> object:

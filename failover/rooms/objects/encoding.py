@@ -13,6 +13,10 @@ first link to an object claims the next unclaimed row.
 
 In format 1, the root is the state. In format 2, it is a list of the state and a dict of the `stored` variables.
 
+Format 3 has two byte strings instead of four, which are the sections. The first holds a list of the `static` parts
+in format 1. The second is the state in format 1 or 2, where each object of the first section is only a row with
+the form `STATIC_ROW`, followed by the object's row number in that section.
+
 Nothing is nested, so neither side recurses, however deep the graph is. The writer keeps the codes and numbers of
 the previous state, so a small change leaves the other bytes as they were.
 """
@@ -41,8 +45,10 @@ INTEGER_BITS_MAX = 65_536
 ATOMS = frozenset((*shapes.ATOMS, str))
 """The types whose values are stored in place, and have no identity."""
 LINK: Any = cbor2.undefined
+STATIC_ROW = encode([])
 
-_FORMAT_MAX = 2
+_FORMAT_MAX = 3
+_SECTIONS_START = encode([LINK, 3, b"", b""])[:-2]
 _LARGE = cbor2.CBORSimpleValue(0)
 _MAY_BE_LARGE = re.compile(rb"[\xc2\xc3][\x49-\x5b]")  # CBOR's tag for a big integer, and the start of its bytes
 
@@ -92,6 +98,8 @@ class Numbering:
     codes: dict[bytes, int] = field(default_factory=dict)
     numbers: dict[int, int] = field(default_factory=dict)
     """The numbers of the shared objects, by `id`. A stale id is harmless, because any unique number is valid."""
+    static: Numbering | None = None
+    """Those of the static section, if the state has one."""
 
 
 def is_object_graph(data: bytes) -> bool:
@@ -116,6 +124,30 @@ def encode_tables(tables: Tables) -> bytes:
     if len(tables.forms) > FORMS_MAX:
         raise Mismatch(f"has more than {FORMS_MAX:,} different constants, classes and sets of attribute names")
     return data
+
+
+def join_sections(static: bytes, rest: bytes) -> bytes:
+    """Return a state in format 3. Raises Mismatch."""
+    data = encode([LINK, 3, static, rest])
+    _check_size(data)
+    return data
+
+
+def split_sections_untrusted(data: bytes) -> tuple[bytes, bytes]:
+    """Reverse `join_sections`. For another format, return b"" and the state. Raises Mismatch."""
+    if not data.startswith(_SECTIONS_START):
+        return b"", data
+    _check_size(data)
+    match _decode_array(data, int, bytes, type(LINK)):
+        case [_, _, bytes(static), bytes(rest)] if static and rest and not static.startswith(_SECTIONS_START):
+            return static, rest
+    raise malformed("it lacks a section")
+
+
+def values_in_untrusted(data: bytes) -> list[Any]:
+    """Return the values of all the rows of a state. Raises Mismatch."""
+    sections = filter(None, split_sections_untrusted(data))
+    return [value for section in sections for value in decode_tables_untrusted(section).values]
 
 
 def decode_tables_untrusted(data: bytes) -> Tables:
@@ -143,6 +175,13 @@ def decode_tables_untrusted(data: bytes) -> Tables:
 
 def forms_in_untrusted(data: bytes) -> set[bytes]:
     """Return the encoded `FormName`s that a state uses, without decoding its rows. Raises Mismatch."""
+    static, rest = split_sections_untrusted(data)
+    if not static:
+        return _forms_in_section(rest)
+    return _forms_in_section(static) | (_forms_in_section(rest) - {STATIC_ROW})
+
+
+def _forms_in_section(data: bytes) -> set[bytes]:
     match _decode_array(data, int, bytes, type(LINK)):
         case [_, _, bytes(form_data), *_]:
             forms = _decode_array(form_data, bytes, type(None))

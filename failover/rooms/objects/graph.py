@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import Any
+from functools import cached_property
+from typing import Any, NamedTuple
 
 from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.deadline import Deadline
@@ -77,11 +78,50 @@ def post_order(edges: Edges, roots: Iterable[int]) -> list[int]:
     return order[:-1]
 
 
-def check_nesting(nodes: list[Node], contents: Sequence[Sequence[Any]], deadline: Deadline) -> None:
+class Weight(NamedTuple):
+    """How many values Python visits to hash an object, and to compare it as a key."""
+
+    hashing: int
+    comparing: int
+
+
+class RowWeights:
+    """Measures the objects of a static section, which the rest of the state can use in its keys."""
+
+    def __init__(self, nodes: dict[int, Node], contents: Sequence[Sequence[Any]]) -> None:
+        self._nodes = nodes
+        self._contents = contents
+
+    def of(self, row: int) -> Weight:
+        """Return the weight of one row."""
+        hashing, comparing = self._tables
+        return Weight(hashing[row], comparing[row])
+
+    @cached_property
+    def _tables(self) -> tuple[dict[int, int], dict[int, int]]:
+        edges: dict[int, Collection[int]] = dict.fromkeys(range(len(self._contents)), ())
+        frozensets = set()
+        for row, node in self._nodes.items():
+            codec = node.form.codec
+            if codec is not None and codec.make is not None:
+                edges[row] = node.item_rows()
+                if codec.cls is frozenset:
+                    frozensets.add(row)
+        hashing = _weights(edges, self._contents, (), {})
+        _check_weights(hashing.values())  # a key's own `__hash__` can reach any of them
+        return hashing, _weights(edges, self._contents, frozensets, {})
+
+
+def check_nesting(
+    nodes: list[Node], contents: Sequence[Sequence[Any]], static: dict[int, Weight], deadline: Deadline
+) -> None:
     """Raise Mismatch if hashing, comparing or freeing one of these objects could hang or crash the interpreter.
 
     A cycle hides a part of a graph from these measurements. The types that Python hashes are therefore measured
     by themselves: they are built from their items, so those in a cycle never come to exist.
+
+    Args:
+        static: The weight of each row that stands for an object of the static section.
     """
 
     def edges(is_wanted: Callable[[Codec], bool]) -> Edges:
@@ -90,11 +130,17 @@ def check_nesting(nodes: list[Node], contents: Sequence[Sequence[Any]], deadline
 
     _check_depth(edges(lambda codec: codec.is_shallow))
     immutable = edges(lambda codec: codec.make is not None)
-    weights = list(_weights(immutable, contents, ()).values())
+    hashing = {row: each.hashing for row, each in static.items()}
+    comparing = {row: each.comparing for row, each in static.items()}
+    weights = list(_weights(immutable, contents, (), hashing).values())
     # Adding one key can compare it with all the others, and comparing two frozensets can take quadratic time.
     frozensets = edges(lambda codec: codec.cls is frozenset)
-    key_weights = _weights(immutable, contents, frozensets)
+    key_weights = _weights(immutable, contents, frozensets, comparing)
     weights += [sum(key_weights.get(row, 1) for row in node.key_rows()) for node in nodes]
+    _check_weights(weights)
+
+
+def _check_weights(weights: Iterable[int]) -> None:
     if max(weights) > WEIGHT_MAX:
         raise Mismatch(f"holds keys or tuples that expand to more than {WEIGHT_MAX:,} values")
 
@@ -114,9 +160,13 @@ def _check_depth(edges: Edges) -> None:
             raise too_deep()
 
 
-def _weights(edges: Edges, contents: Sequence[Sequence[Any]], quadratic: Collection[int]) -> dict[int, int]:
-    weights: dict[int, int] = {}
+def _weights(
+    edges: Edges, contents: Sequence[Sequence[Any]], quadratic: Collection[int], known: dict[int, int]
+) -> dict[int, int]:
+    weights = known.copy()
     for row in post_order(edges, edges):
+        if row in known:
+            continue
         weight = sum(map(_weight_of, contents[row])) + sum(weights.get(each, 0) for each in edges.get(row, ()))
         if row in quadratic:
             weight *= len(contents[row])

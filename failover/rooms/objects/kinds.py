@@ -6,7 +6,7 @@ import enum
 import inspect
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Any, NamedTuple
 
 from failover.rooms.objects import classes, libraries
@@ -78,6 +78,11 @@ class Kind:
             found.update(self.dict_of(value))
         return found
 
+    def stored_attributes(self, value: Any) -> dict[str, Any]:
+        """Return the attributes of an instance, without the transient ones."""
+        attributes = self.attributes(value).items()
+        return {name: item for name, item in attributes if name not in self._transient_names}
+
     def items(self, value: Any) -> Sequence[Any]:
         """Return the contents of an instance that are not attributes. Raises Mismatch."""
         if self.codec is None or self.tuple_fields:
@@ -112,9 +117,11 @@ class Kind:
 
     def is_transient(self, name: str) -> bool:
         """Return whether an attribute is left out of the state."""
-        if name in _NEVER_STORED:
-            return True
-        return any(name in self.spellings(each.name) for each in self.transients)
+        return name in self._transient_names
+
+    @cached_property
+    def _transient_names(self) -> set[str]:
+        return {*_NEVER_STORED, *(name for each in self.transients for name in self.spellings(each.name))}
 
     def spellings(self, name: str) -> list[str]:
         """Return the names under which instances may hold an attribute, such as `_Sprite__image` for `image`."""

@@ -10,6 +10,8 @@ from pathlib import Path
 from failover.rooms.objects import classes
 from failover.rooms.objects.encoding import FormName
 
+SPRITE_GROUPS = "_Sprite__g"
+"""The attribute in which a pygame sprite keeps its groups."""
 TOOLKITS = ("networkx", "numpy", "pygame", "pyglet", "pymunk")
 """Packages that are never a game's model, and so should not be listed as a whole."""
 OPENGL_ADVICE = (

@@ -13,7 +13,7 @@ import io
 import sys
 import types
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
@@ -26,6 +26,7 @@ from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.encoding import ATOMS, INTEGER_BITS_MAX, OBJECTS_MAX, is_too_large
 from failover.rooms.objects.handles import HANDLES
 from failover.rooms.objects.kinds import Kind
+from failover.rooms.objects.paths import item_steps
 from failover.rooms.objects.suggestions import Source, Suggester, is_stateless, public_name
 from failover.rooms.values.conversion import Converter
 from failover.rooms.values.shapes import Mismatch
@@ -200,7 +201,7 @@ class Survey:
         # A subclass's own attributes get their own advice.
         if base is not cls and package not in libraries.TOOLKITS:
             inherited = self._library_attributes(base)
-            parts = [item for name, item in _stored_attributes(kind, value).items() if name in inherited]
+            parts = [item for name, item in kind.stored_attributes(value).items() if name in inherited]
         return None if self._can_list(parts, cls, package) else base
 
     def _can_list(self, parts: list[Any], owner: type, package: str) -> bool:
@@ -340,34 +341,14 @@ class Survey:
                 place, f"cannot be stored, because dumping a {kind.cls.__name__} raised {describe(error)}"
             )
         else:
-            for item, step in zip(items, _steps(kind, items), strict=True):
+            for item, step in zip(items, item_steps(kind, items), strict=True):
                 yield item, place.inside(step)
 
 
 def _stored_attributes(kind: Kind, value: Any) -> dict[str, Any]:
-    attributes = kind.attributes(value)
-    return {
-        name: item for name, item in attributes.items() if isinstance(name, str) and not kind.is_transient(name)
-    }
+    return {name: item for name, item in kind.stored_attributes(value).items() if isinstance(name, str)}
 
 
 def _has_global_name(function: Any) -> bool:
     is_bound = not isinstance(getattr(function, "__self__", None), types.ModuleType | None)
     return "<" not in getattr(function, "__qualname__", "<") and not is_bound
-
-
-def _steps(kind: Kind, items: Sequence[Any]) -> list[str]:
-    """Return the last step of the path to each item."""
-    if kind.cls is types.MethodType:
-        return [".__func__", ".__self__"]
-    if kind.codec is None or kind.codec.is_custom or not issubclass(kind.base, list | tuple | deque | dict):
-        return [".<item>"] * len(items)
-    if kind.base is deque:
-        return [".maxlen", *(f"[{at}]" for at in range(len(items) - 1))]
-    if kind.codec.keys is None:
-        return [f"[{at}]" for at in range(len(items))]
-    steps = [".default_factory"] * kind.codec.keys.start
-    for key in items[kind.codec.keys]:
-        is_short = type(key) in ATOMS and not (type(key) is int and key.bit_length() > 64)
-        steps += [".<key>", f"[{key!r:.40}]" if is_short else f"[<{type(key).__name__}>]"]
-    return steps

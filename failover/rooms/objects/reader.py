@@ -17,14 +17,16 @@ from failover.rooms.objects.deadline import Deadline, OutOfTime
 from failover.rooms.objects.encoding import (
     LINK,
     OBJECTS_MAX,
+    STATIC_ROW,
     Numbering,
     Tables,
     Unreadable,
     decode_tables_untrusted,
     malformed,
+    split_sections_untrusted,
 )
 from failover.rooms.objects.forms import Constant, Form, resolve_untrusted
-from failover.rooms.objects.graph import Node
+from failover.rooms.objects.graph import Node, RowWeights, Weight
 from failover.rooms.objects.identities import Resolver
 from failover.rooms.values.shapes import Mismatch
 
@@ -48,6 +50,15 @@ class Loaded(NamedTuple):
     """The object of each row, in the order of `Written.objects`."""
     variables: dict[str, Any]
     """The values of the `stored` variables, by the names that the writer used."""
+    static: Loaded | None = None
+    """The static section, if there is one. `unfinished` and `objects` cover only the rest."""
+    weights: RowWeights | None = None
+    """None if the objects are this program's own."""
+
+    @property
+    def sections(self) -> list[Loaded]:
+        """The static section, if there is one, and the rest."""
+        return [self] if self.static is None else [self.static, self]
 
 
 def read_untrusted(
@@ -56,16 +67,22 @@ def read_untrusted(
     time_share: float = 1.0,
     finish: Callable[[Loaded], None] | None = None,
     resolver: Resolver | None = None,
+    static: Loaded | None = None,
 ) -> Loaded:
     """Decode a state, within this share of the time limit. Raises only Mismatch.
 
     Args:
         finish: Completes the unfinished objects. It has no time limit, and may change their hashes.
         resolver: Finds the constants, if the writer's names may have had other meanings.
+        static: The objects of the state's static section, if they need not be loaded again.
     """
     seconds = time_share * (LOAD_BASE_S + LOAD_S_PER_MB * len(data) / 1e6)
     try:
-        return _Reader(catalog, Deadline(seconds)).read(decode_tables_untrusted(data), finish, resolver)
+        static_data, rest = split_sections_untrusted(data)
+        deadline = Deadline(seconds)
+        if static_data and static is None:
+            static = _Reader(catalog, deadline).read(decode_tables_untrusted(static_data), finish, resolver)
+        return _Reader(catalog, deadline, static).read(decode_tables_untrusted(rest), finish, resolver)
     except OutOfTime:
         raise Unreadable(f"takes more than {seconds:.1f} s to load", "state") from None
     except Incomplete:
@@ -87,7 +104,10 @@ def _split(root: Any) -> tuple[Any, dict[str, Any]]:
 
 
 class _Reader:
-    def __init__(self, catalog: Catalog, deadline: Deadline) -> None:
+    def __init__(self, catalog: Catalog, deadline: Deadline, static: Loaded | None = None) -> None:
+        self._static = static
+        self._static_rows: dict[int, int] = {}
+        """For each row that stands for a static object, that object's own row."""
         self._catalog = catalog
         self._deadline = deadline
         self._objects: list[Any] = []
@@ -102,10 +122,14 @@ class _Reader:
         if not tables.values or tables.values.count(LINK) != len(tables.links):
             raise malformed("the links do not match the values")
         codes = {form: code for code, form in enumerate(tables.forms) if form is not None}
-        forms = {}
+        static = self._static
+        forms: dict[int, Form | Constant | Loaded] = {}
         for form, code in codes.items():
             self._deadline.check()
-            forms[code] = resolve_untrusted(self._catalog, form, resolver)
+            if form == STATIC_ROW and static is not None:
+                forms[code] = static
+            else:
+                forms[code] = resolve_untrusted(self._catalog, form, resolver)
         targets = self._targets(tables.links)
         count = max(targets, default=-1) + 1
         self._read_rows(forms, tables.values, count)
@@ -116,17 +140,24 @@ class _Reader:
         self._link(iter(targets[1:]))
         objects = self._objects
         assembly = Assembly(self._catalog, objects, self._nodes, self._contents, self._deadline)
-        assembly.run()
+        assembly.run(self._static_weights)
         numbers = {id(objects[row]): number for number, row in self._shared_rows.items()}
         unfinished = [(objects[row], form) for row, form in self._unfinished]
         root = objects[0] if objects else root
         state, variables = _split(root) if tables.has_variables else (root, {})
-        loaded = Loaded(state, Numbering(codes, numbers), unfinished, objects, variables)
+        numbering = Numbering(codes, numbers, static.numbering if static else None)
+        weights = RowWeights(self._nodes, self._contents)
+        loaded = Loaded(state, numbering, unfinished, objects, variables, static, weights)
         if finish is not None and unfinished:
             finish(loaded)
             self._deadline.restart()
             assembly.verify()
         return loaded
+
+    def _static_weights(self) -> dict[int, Weight]:
+        if self._static is None or self._static.weights is None:
+            return {}
+        return {row: self._static.weights.of(own) for row, own in self._static_rows.items()}
 
     def _targets(self, links: Sequence[int]) -> list[int]:
         """Return the row to which each link leads."""
@@ -144,7 +175,7 @@ class _Reader:
             raise malformed("it has too many objects")
         return targets
 
-    def _read_rows(self, forms: dict[int, Form | Constant], values: list[Any], count: int) -> None:
+    def _read_rows(self, forms: dict[int, Form | Constant | Loaded], values: list[Any], count: int) -> None:
         end = 1
         size = len(values)
         for row in range(count):
@@ -152,8 +183,12 @@ class _Reader:
             if form is None:
                 raise malformed("a row is missing, or has an unknown form")
             start = end = end + 1
-            if isinstance(form, Constant):
-                self._objects.append(form.value)
+            if not isinstance(form, Form):
+                if isinstance(form, Constant):
+                    self._objects.append(form.value)
+                else:
+                    self._objects.append(self._static_object(row, form, values[end] if end < size else None))
+                    end += 1
                 self._contents.append(())
                 continue
             end += len(form.stored)
@@ -174,6 +209,12 @@ class _Reader:
             self._contents.append(contents)
         if end != size:
             raise malformed("it has values after its last row")
+
+    def _static_object(self, row: int, static: Loaded, own_row: object) -> object:
+        if type(own_row) is not int or not 0 <= own_row < len(static.objects):
+            raise malformed("a row refers to a static object that does not exist")
+        self._static_rows[row] = own_row
+        return static.objects[own_row]
 
     def _create(self, row: int, form: Form, contents: list[Any]) -> Any:
         """Return the object of a row. It is complete if it holds only atoms, and otherwise gets a node."""

@@ -39,7 +39,9 @@ class StrictChecks:
     def check(self, written: Written, loaded: Loaded) -> None:
         """Inspect the state that the call has left, and its reloaded copy. Raises Mismatch."""
         self._clocks.check(written)
-        warn_of_shared_memory(self._catalog, written.objects, self._notices)
+        warn_of_shared_memory(self._catalog, written.all_objects, self._notices)
+        if written.static is not None and loaded.static is not None:
+            self._audit.check(written.static.objects, loaded.static.objects)
         self._audit.check(written.objects, loaded.objects)
 
     def _explain_none(self, error: Exception) -> None:

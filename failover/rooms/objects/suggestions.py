@@ -76,6 +76,10 @@ class Suggester:
         """Store variables of a class or a module."""
         return self._call("stored", [self.namespace(owner), *(Source(f'"{each}"') for each in names)])
 
+    def static(self, owner: Any, name: str) -> Source:
+        """Mark an attribute, a key or a stored variable as static."""
+        return self._call("static", [self.namespace(owner), Source(f'"{name}"')])
+
     def instances(self, owner: Any, cls: type) -> Source:
         """Make a constant of each variable of a class or a module that holds an instance of `cls`."""
         namespace = self.namespace(owner)

@@ -31,6 +31,12 @@ class WholeState:
     variables: dict[str, Any] = field(default_factory=dict)
 
 
+def prefix_of(owner: type | ModuleType) -> str:
+    """Return the stored name of a variable of this class or module, up to its last dot."""
+    name = classes.stored_name(owner) if isinstance(owner, type) else classes.module_name(owner.__name__)
+    return name.replace(":", ".")
+
+
 class StoredVariables:
     """The stored variables of one game."""
 
@@ -41,8 +47,7 @@ class StoredVariables:
         """The prefixes of the entries without names. Their variables can differ between two runs of a program."""
         for entry in catalog.stored:
             owner = entry.owner
-            prefix = classes.stored_name(owner) if isinstance(owner, type) else classes.module_name(owner.__name__)
-            prefix = prefix.replace(":", ".")
+            prefix = prefix_of(owner)
             if not entry.names:
                 self._whole_owners.add(prefix)
             names = entry.names or [name for name in variables(catalog, owner) if not name.isupper()]

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.codecs import Codec
 from failover.rooms.objects.constants import Constants
-from failover.rooms.objects.encoding import ATOMS, LINK, OBJECTS_MAX, Numbering, Tables, encode_tables
+from failover.rooms.objects.encoding import ATOMS, LINK, OBJECTS_MAX, STATIC_ROW, Numbering, Tables, encode_tables
 from failover.rooms.objects.handles import HANDLES
 from failover.rooms.values.shapes import DEPTH_MAX, Mismatch
 
@@ -26,13 +26,30 @@ class Written(NamedTuple):
     """Whether only a trial can show that the state loads; see `Catalog.is_delicate`."""
     objects: dict[int, Any]
     """Everything in the state except atoms, by `id`."""
+    static: Written | None = None
+    """The static section, if it was encoded too. `objects` covers only the rest."""
+
+    @property
+    def all_objects(self) -> dict[int, Any]:
+        """The objects of the sections that were encoded."""
+        return self.objects if self.static is None else self.static.objects | self.objects
 
 
 def write(
-    catalog: Catalog, constants: Constants, state: object, previous: Numbering, *, has_variables: bool = False
+    catalog: Catalog,
+    constants: Constants,
+    state: object,
+    previous: Numbering,
+    *,
+    has_variables: bool = False,
+    static_rows: dict[int, int] | None = None,
 ) -> Written:
-    """Encode a state, with the codes and numbers that it had before. Raises anything; `Survey` explains why."""
-    writer = _RowWriter(catalog, constants, previous.codes)
+    """Encode a state, with the codes and numbers that it had before. Raises anything; `Survey` explains why.
+
+    Args:
+        static_rows: The row of each object that is already in the static section, by `id`.
+    """
+    writer = _RowWriter(catalog, constants, previous.codes, static_rows or {})
     seen: dict[int, Any] = {}  # also keeps an adapter's results alive, so that their ids stay unique
     links: list[int] = []
     values: list[Any] = []
@@ -78,7 +95,10 @@ class _Codes(dict[bytes, int]):
 
 
 class _RowWriter:
-    def __init__(self, catalog: Catalog, constants: Constants, previous_codes: dict[bytes, int]) -> None:
+    def __init__(
+        self, catalog: Catalog, constants: Constants, previous_codes: dict[bytes, int], static_rows: dict[int, int]
+    ) -> None:
+        self._static_rows = static_rows
         self._catalog = catalog
         self._constants = constants
         self.codes = _Codes(previous_codes)
@@ -91,6 +111,7 @@ class _RowWriter:
         catalog = self._catalog
         kinds = catalog.kinds
         named = catalog.constants
+        static_rows = self._static_rows
         codes = self.codes
         rows: list[Any] = []
         # Neighbors tend to be alike, so the code of the last plain instance is tried first.
@@ -101,6 +122,9 @@ class _RowWriter:
             if key in named:
                 self._constants.check(value)
                 rows.append(codes[named[key]])
+                continue
+            if key in static_rows:
+                rows += codes[STATIC_ROW], static_rows[key]
                 continue
             if type(value) is last_class and [*value.__dict__] == last_names:
                 rows.append(last_code)

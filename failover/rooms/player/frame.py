@@ -19,6 +19,7 @@ from failover.rooms.events import (
     StateChanged,
 )
 from failover.rooms.game import Game, Player
+from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.player.transitions import events_between
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
@@ -39,6 +40,7 @@ class Frame:
     schema: Schema
     room: RoomState
     me: Player | None
+    cache: StaticCache | None = None
 
     @cached_property
     def view(self) -> Any:
@@ -46,8 +48,8 @@ class Frame:
         if not self.room.match:
             return None
         game = self.schema.game
-        whole = load_for_player(self.schema, self.room)
-        if type(game).view is Game.view and type(game).spectator_view is Game.spectator_view:
+        whole = load_for_player(self.schema, self.room, self.cache)
+        if _shows_whole_state(game):
             return whole.state  # unlike `reading`, this never waits for a running move
         with self.schema.reading(self.room, whole) as state:
             if self.me is None or self.me.is_spectator:
@@ -70,6 +72,10 @@ class Frame:
         return tuple(each.name for each in self.room.spectators if each.is_connected)
 
 
+def _shows_whole_state(game: Game[Any]) -> bool:
+    return type(game).view is Game.view and type(game).spectator_view is Game.spectator_view
+
+
 class Reader:
     """Advances one player's frame, and orders the events that lead to it. It is not thread-safe."""
 
@@ -77,6 +83,7 @@ class Reader:
         self._schema = schema
         self._inbox = inbox
         self.frame = Frame(schema, RoomState(), None)
+        self.cache = StaticCache(samples=bool(schema.tick_rates) and _shows_whole_state(schema.game))
         self.run = 0
         self._events: deque[tuple[int, RoomEvent]] = deque(maxlen=EVENTS_MAX)
         """Each event with the `RoomState.stage` that it begins, or 0 if it begins none."""
@@ -92,7 +99,7 @@ class Reader:
             if isinstance(event, PhaseChanged):
                 stage = 2 * room.match if event.phase == "playing" else stage | 1
             self._events.append((stage if isinstance(event, PhaseChanged) else 0, event))
-        self.frame = Frame(self._schema, room, room.find(me))
+        self.frame = Frame(self._schema, room, room.find(me), self.cache)
         self.run = run
         self._has_changed = True
 

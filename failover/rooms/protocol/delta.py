@@ -24,6 +24,8 @@ LONG = 1024
 """Repetitive data has short matches everywhere. After several in a row, a match of this size is searched for."""
 FAR_SEARCHES_MAX = 64
 """How often one delta may search all of the old bytes, which bounds the time for a state that changes a lot."""
+HUGE = 16_384
+"""A match of this size, such as a map, is searched again only for a long literal."""
 REFINED_SIZES = range(1000, 100_000)
 """A delta with this many literal bytes gets a second pass. A smaller one fits in a datagram anyway."""
 _PAIRS = (list, tuple)
@@ -43,12 +45,13 @@ def _search(old: bytes, new: bytes) -> Delta:
     """Find the long runs that the two have in common, wherever they have moved."""
     delta: Delta = []
     far_searches = short_matches = 0
+    huge = range(0)
     source = at = done = 0  # `new[at]` is compared with `old[source]`; `new[:done]` is in the delta
     while len(anchor := new[at : at + MATCH_MIN]) == MATCH_MIN:
         found = source if old.startswith(anchor, source) else _find_nearby(old, anchor, source)
         if found < 0 and at - done >= MATCH_MIN and far_searches < FAR_SEARCHES_MAX:
             far_searches += 1
-            found = old.find(anchor)
+            found = _find_outside(old, anchor, huge if at - done < 4 * LONG else range(0))
         if found >= 0 and short_matches in (4, 16, 64, 256) and far_searches < FAR_SEARCHES_MAX:
             far_searches += 1
             found = far if (far := old.find(new[at : at + LONG])) >= 0 else found
@@ -60,6 +63,8 @@ def _search(old: bytes, new: bytes) -> Delta:
             delta.append(new[done:at])
         size = _match_size(old, found, new, at)
         delta.append((found, size))
+        if size > max(HUGE, len(huge)):
+            huge = range(found + LONG, found + size - LONG)
         source, at = found + size, at + size
         done, short_matches = at, (short_matches + 1 if size < LONG else 0)
     if done < len(new):
@@ -119,6 +124,11 @@ def patch_untrusted(old: bytes, delta: list[object], size_max: int) -> bytes:
     if sum(map(len, pieces)) > size_max:
         raise MalformedBytes("the result of a delta is too large")
     return b"".join(pieces)
+
+
+def _find_outside(old: bytes, anchor: bytes, skipped: range) -> int:
+    found = old.find(anchor, 0, skipped.start)
+    return found if found >= 0 else old.find(anchor, skipped.stop)
 
 
 def _find_nearby(old: bytes, anchor: bytes, source: int) -> int:

@@ -9,6 +9,7 @@ from typing import Any, Protocol, TypeVar
 from failover import UsageError
 from failover.rooms.failures import describe, is_interruption
 from failover.rooms.game import Action, ActionsFailed, Player, has_actions
+from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.schema import Method, Schema
 
@@ -45,14 +46,14 @@ class Offer:
     inputs: list[Input]
 
 
-def match_offers(schema: Schema, room: RoomState, player: Player) -> list[Offer]:
+def match_offers(schema: Schema, room: RoomState, player: Player, cache: StaticCache | None = None) -> list[Offer]:
     """Return the result of `Game.actions`, or else every move whose arguments a player can type."""
     if room.phase != "playing" or player.is_spectator:
         return []
     if not has_actions(type(schema.game)):
         return _all_offers(schema, lambda move: not move.is_lobby_move)
     try:
-        with schema.reading(room) as state:
+        with schema.reading(room, schema.load_whole(room, cache=cache)) as state:
             returned = list(schema.game.actions(state, player) or ())
     except BaseException as error:
         if is_interruption(error):

@@ -13,7 +13,10 @@ from failover.logs import player_logger
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.encoding import STATE_MAX, Unreadable, is_object_graph
+from failover.rooms.objects.notices import Notices
 from failover.rooms.objects.problems import Survey
+from failover.rooms.objects.static_advice import StaticAdvice
+from failover.rooms.objects.variables import WholeState
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.saved_types import saved_layout
 from failover.rooms.values.conversion import Converter, Mismatch, Plain, decode_untrusted
@@ -124,6 +127,12 @@ class AnnotatedStore:
     def migrate(self, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
         """Return the state after `convert` has fitted it to these rules. Raises Mismatch."""
         return self.converter.adapt(convert(self.thaw(room)), on_drop)
+
+    def largest_part(self, room: RoomState) -> str:
+        """Name the part of the state that takes the longest to encode, and the remedy. Raises Mismatch."""
+        state = self.load(room)
+        advice = StaticAdvice(Catalog(()), self._game.__module__, Notices(is_test=False))
+        return f"{advice.largest_part(WholeState(state))}. {self._suggestion(state)}"
 
     def _explained(self, error: Mismatch, state: object) -> Mismatch:
         if self._is_legacy:  # every member of such a room must give the same answer

@@ -20,6 +20,7 @@ from failover.rooms.objects.encoding import (
     is_object_graph,
 )
 from failover.rooms.objects.libraries import pygame_conflict
+from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.objects.variables import WholeState
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.annotated_store import OnDrop
@@ -157,10 +158,10 @@ def check_contents(schema: Schema, room: RoomState, *, allows_older: bool = Fals
                 raise _misfit(schema, room, part, error) from None
 
 
-def load_for_player(schema: Schema, room: RoomState) -> WholeState:
+def load_for_player(schema: Schema, room: RoomState, cache: StaticCache | None = None) -> WholeState:
     """Return a copy of a running room's state. Raises WrongVersion if this computer cannot load it."""
     try:
-        return schema.load_whole(room)
+        return schema.load_whole(room, cache=cache)
     except Mismatch as error:
         raise _differs_from_host(error) from error
 

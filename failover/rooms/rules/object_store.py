@@ -6,6 +6,7 @@ import traceback
 import typing
 from collections.abc import Callable, Iterable
 from contextlib import nullcontext, suppress
+from functools import partial
 from types import UnionType
 from typing import Any, NamedTuple, TypeVar
 
@@ -18,13 +19,21 @@ from failover.rooms.objects.catalog import Catalog, is_entry
 from failover.rooms.objects.clocks import install_clock, warn_of_saved_times
 from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.declarations import Transient
-from failover.rooms.objects.encoding import Numbering, decode_tables_untrusted, is_object_graph
+from failover.rooms.objects.encoding import (
+    Numbering,
+    is_object_graph,
+    split_sections_untrusted,
+    values_in_untrusted,
+)
 from failover.rooms.objects.forms import Form
 from failover.rooms.objects.identities import Identities, Resolver
 from failover.rooms.objects.notices import Notices
 from failover.rooms.objects.problems import Survey
 from failover.rooms.objects.reader import Incomplete, Loaded, read_untrusted
 from failover.rooms.objects.sharing import GlobalObjects
+from failover.rooms.objects.static_advice import StaticAdvice
+from failover.rooms.objects.static_cache import StaticCache
+from failover.rooms.objects.static_writer import StaticSection, StaticWriter
 from failover.rooms.objects.strict import StrictChecks
 from failover.rooms.objects.variables import StoredVariables, WholeState
 from failover.rooms.objects.writer import Written, write
@@ -104,10 +113,19 @@ class ObjectStore:
         """The shape under failover 0.4.0, which covers the names of constants, but no contents."""
         self.layout = Layout("objects", digest + self.identities.digest(), self.variables.names)
         self.shape = self.layout.digest
-        self.needs_new_format = bool(self.variables)
+        self.needs_new_format = bool(self.variables or self._catalog.statics)
         """Whether the game has an entry that failover 0.4.0 lacks, and that changes the stored bytes."""
         self._working: dict[int, _Working] = {}
         """At most one item, by the `id` of its data. Several threads can share it, because `pop` is atomic."""
+        self._discarded: dict[int, _Working] = {}
+        """Likewise, the objects of a call that has failed. Only the static ones can still be of use."""
+        self._advice = StaticAdvice(self._catalog, game.__module__, self._notices)
+        self._write_root: Callable[..., Written] = partial(write, self._catalog, self._constants)
+        if self._catalog.statics:
+            self._write_root = StaticWriter(
+                self._catalog, self._constants, None if is_strict else self._advice
+            ).write
+        self._trial_cache = StaticCache(samples=True)
         self._has_checked_times = False
         self._failed_rebuilds: set[Transient] = set()
 
@@ -115,10 +133,15 @@ class ObjectStore:
         """Return new objects, which share nothing but constants with any others. Raises Mismatch."""
         return self.load_whole(room, on_drop).state
 
-    def load_whole(self, room: RoomState, on_drop: OnDrop = lambda path: None) -> WholeState:
-        """Like `load`, but include the stored variables."""
+    def load_whole(
+        self, room: RoomState, on_drop: OnDrop = lambda path: None, cache: StaticCache | None = None
+    ) -> WholeState:
+        """Like `load`, but include the stored variables, and take the static objects from `cache`, if given."""
         if is_object_graph(room.game) or room.shape == self.shape:
-            return self._whole(self._read(room.game, resolver=self._resolver(room)), self._dropping(room, on_drop))
+            resolver = self._resolver(room)
+            static = self._cached_static(cache, room.game, resolver=resolver) if cache else None
+            loaded = self._read(room.game, resolver=resolver, static=static)
+            return self._whole(loaded, self._dropping(room, on_drop))
         if room.shape != self._annotated.shape and any(each.kind == "any" for each in self.converter.root.walk()):
             # Without its annotation, a saved dataclass would silently become a dict.
             raise Mismatch("was saved under other annotations, before the game had state_types", "state")
@@ -140,24 +163,34 @@ class ObjectStore:
             with self._watching_rules(), self.variables.installed(whole):
                 whole.state = setup()
             written = self._write(whole, Numbering())
-        self._globals.check(written.objects)
+        self._check_static(whole, written)
+        self._globals.check(written.all_objects)
         self._keep(written.data, written)
         return written.data
 
     def edit(self, room: RoomState, change: Callable[[Any], T]) -> tuple[bytes, T]:
         """Change the working objects. If anything fails, they are discarded, which undoes the change."""
         working = self._working.pop(id(room.game), None) or self._reload(room)
-        with self._constants.watching(), self._watching_globals():
-            with self._watching_rules(), self.variables.installed(working.whole):
-                result = change(working.whole.state)
-            written = self._write(working.whole, working.numbering)
+        try:
+            with self._constants.watching(), self._watching_globals():
+                with self._watching_rules(), self.variables.installed(working.whole):
+                    result = change(working.whole.state)
+                written = self._write(working.whole, working.numbering)
+        except Exception:
+            if working.numbering.static is not None:
+                self._discarded = {id(working.data): working}
+            raise
         data = room.game if written.data == room.game else written.data  # the caller may keep the old room
-        needs_copies = self._globals.check(written.objects)
+        objects = written.all_objects
+        needs_copies = self._globals.check(objects)
         if self._is_strict or needs_copies:
-            self._keep(data, written)
+            has_new_static = self._has_new_static(written, working.data)
+            if self._is_strict and has_new_static:
+                self._check_static(working.whole, written)
+            self._keep(data, written, None if has_new_static else _reusable_static(written.numbering))
             return data, result
-        if data != working.data and (written.is_delicate or len(written.objects) >= TRIAL_OBJECTS_MIN):
-            self._read(data, TRIAL_TIME_SHARE)
+        if data != working.data and (written.is_delicate or len(objects) >= TRIAL_OBJECTS_MIN):
+            self._try_loading(data)
         self._working = {id(data): _Working(data, working.whole, written.numbering)}
         return data, result
 
@@ -179,9 +212,40 @@ class ObjectStore:
         with self._constants.watching():
             with self.variables.installed(whole):
                 whole.state = convert(whole.state)
-            kept = self._write(whole, Numbering()).objects
-        _check_complete((value, form) for value, form in loaded.unfinished if id(value) in kept)
+            kept = self._write(whole, Numbering()).all_objects
+        unfinished = [each for section in loaded.sections for each in section.unfinished]
+        _check_complete((value, form) for value, form in unfinished if id(value) in kept)
         return whole
+
+    def largest_part(self, room: RoomState) -> str:
+        """Name the part of the state that takes the longest to encode, and the remedy. Raises Mismatch."""
+        working = self._working.get(id(room.game))
+        return self._advice.largest_part(working.whole if working else self.load_whole(room))
+
+    def _check_static(self, whole: WholeState, written: Written) -> None:
+        """Raise Mismatch for a reference out of a static part. A running match only warns, and is slower."""
+        if written.static is not None:
+            self._advice.check(whole)
+
+    def _has_new_static(self, written: Written, previous: bytes) -> bool:
+        """Return whether the static objects have changed since the `previous` state, or now include a global."""
+        if written.static is None:
+            return False
+        static_data, _ = split_sections_untrusted(previous)
+        return written.static.data != static_data or self._globals.check(written.static.objects)
+
+    def _cached_static(
+        self, cache: StaticCache, data: bytes, time_share: float = 1.0, resolver: Resolver | None = None
+    ) -> Loaded | None:
+        static_data, _ = split_sections_untrusted(data)
+        if not static_data:
+            return None
+        load = partial(read_untrusted, self._catalog, static_data, time_share, self._finish, resolver)
+        return cache.get(self._catalog, self._advice, (static_data, resolver), load)
+
+    def _try_loading(self, data: bytes) -> None:
+        """Raise Mismatch if another computer might be unable to load a state."""
+        self._read(data, TRIAL_TIME_SHARE, static=self._cached_static(self._trial_cache, data, TRIAL_TIME_SHARE))
 
     def _migrate_annotated(self, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
         converter = self.converter
@@ -228,7 +292,7 @@ class ObjectStore:
             )
         own = self.variables.current()
         mutable = set(map(id, own.values())) - self._catalog.constants.keys()
-        if mutable.isdisjoint(map(id, loaded.objects)):
+        if all(mutable.isdisjoint(map(id, each.objects)) for each in loaded.sections):
             return WholeState(loaded.state, self._initial_variables() | variables)
         # A saved constant has become a stored variable, so both must refer to the same copy.
         copy = self._read(self._write(WholeState(loaded.state, own | variables), Numbering()).data)
@@ -241,18 +305,20 @@ class ObjectStore:
         data = self._encode(WholeState(None, self.variables.current()), Numbering()).data
         return read_untrusted(self._catalog, data, finish=self._finish).variables
 
-    def _keep(self, data: bytes, written: Written | None = None) -> None:
+    def _keep(self, data: bytes, written: Written | None = None, static: Loaded | None = None) -> None:
         """Continue with objects that are loaded from `data`."""
-        loaded = self._read(data, TRIAL_TIME_SHARE)
+        loaded = self._read(data, TRIAL_TIME_SHARE, static=static)
         if self._checks is not None and written is not None:
             self._checks.check(written, loaded)
         self._working = {id(data): _Working(data, self._whole(loaded), loaded.numbering)}
 
     def _reload(self, room: RoomState) -> _Working:
-        loaded = self._read(room.game, resolver=self._resolver(room))
+        discarded = self._discarded.pop(id(room.game), None)
+        static = _reusable_static(discarded.numbering) if discarded else None
+        loaded = self._read(room.game, resolver=self._resolver(room), static=static)
         if self.clocked and not self._has_checked_times:
             self._has_checked_times = True
-            warn_of_saved_times(decode_tables_untrusted(room.game).values, self._notices)
+            warn_of_saved_times(values_in_untrusted(room.game), self._notices)
         return _Working(room.game, self._whole(loaded), loaded.numbering)
 
     def _write(self, whole: WholeState, previous: Numbering) -> Written:
@@ -262,7 +328,7 @@ class ObjectStore:
     def _encode(self, whole: WholeState, previous: Numbering) -> Written:
         root = [whole.state, whole.variables] if self.variables else whole.state
         try:
-            return write(self._catalog, self._constants, root, previous, has_variables=bool(self.variables))
+            return self._write_root(root, previous, has_variables=bool(self.variables))
         except Exception as error:
             roots = {"state": whole.state} | whole.variables
             survey = Survey(self._catalog, self._constants, self._game.__module__, roots)
@@ -271,8 +337,10 @@ class ObjectStore:
                 raise Mismatch(problem, "state") from None
         raise combined("state", survey.problems, survey.summary(self._game.__name__))
 
-    def _read(self, data: bytes, time_share: float = 1.0, resolver: Resolver | None = None) -> Loaded:
-        loaded = read_untrusted(self._catalog, data, time_share, self._finish, resolver)
+    def _read(
+        self, data: bytes, time_share: float = 1.0, resolver: Resolver | None = None, static: Loaded | None = None
+    ) -> Loaded:
+        loaded = read_untrusted(self._catalog, data, time_share, self._finish, resolver, static)
         self._check_root(loaded.state)
         return loaded
 
@@ -305,6 +373,10 @@ class ObjectStore:
                 self._failed_rebuilds.add(entry)
                 frames = "".join(traceback.format_tb(error.__traceback__))
                 log.error("cannot rebuild %s; the room stays open\n%s%s", attribute, frames, summarize(error))
+
+
+def _reusable_static(numbering: Numbering) -> Loaded | None:
+    return numbering.static.as_loaded() if isinstance(numbering.static, StaticSection) else None
 
 
 def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:

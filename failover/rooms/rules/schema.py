@@ -16,6 +16,7 @@ from failover import MalformedBytes, UsageError
 from failover.node.recovery.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, ROLE, TICK_RATE, Game, Player
 from failover.rooms.objects.clocks import using_clock
+from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.objects.variables import WholeState
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION
@@ -186,10 +187,12 @@ class Schema:
             return self.legacy.load(room, on_drop)
         return self.state.load(room, on_drop)
 
-    def load_whole(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> WholeState:
-        """Like `load`, but include the stored variables, so that `store` keeps them."""
+    def load_whole(
+        self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None, cache: StaticCache | None = None
+    ) -> WholeState:
+        """Like `load`, but include the stored variables, so that `store` keeps them. See also `StaticCache`."""
         if isinstance(self.state, ObjectStore) and not room.is_legacy:
-            return self.state.load_whole(room, on_drop)
+            return self.state.load_whole(room, on_drop, cache)
         return WholeState(self.load(room, on_drop))
 
     @contextmanager

@@ -10,30 +10,56 @@ import functools
 import random
 import sys
 
-from failover.rooms.objects.encoding import LINK, Tables, decode_tables_untrusted, encode_tables
+from failover.rooms.objects.encoding import (
+    LINK,
+    Tables,
+    decode_tables_untrusted,
+    encode_tables,
+    join_sections,
+    split_sections_untrusted,
+)
 from failover.rooms.objects.reader import read_untrusted
 from failover.rooms.values.shapes import Mismatch
 from tests.unit.rooms.support import zoo
-from tests.unit.rooms.support.graphs import CATALOG, CONSTANTS, dump, foreign_values, generators
+from tests.unit.rooms.support.graphs import CATALOG, CONSTANTS, dump, dump_sections, foreign_values, generators
 
 ODD_VALUES = (None, True, -1, 0, 1, 2, 3, 2**31, 10**12, 2**200, 0.5, float("nan"), "", "|O", "<U1", b"", bytes(8))
 
 
 @functools.cache
-def states() -> list[bytes]:
+def samples() -> list[list[object]]:
     plain = zoo.Plain(x=1)
     named = zoo.Named((1, "a"))
     named.others = {named: frozenset([named]), zoo.Frozen(1, plain): {plain}}
     own = [named, zoo.Pair(plain, 1), zoo.Hand([1]), zoo.Registry(a=1), zoo.Box([plain]), zoo.Mixed(), plain.act]
-    return [dump([plain, plain, each, each]) for each in (*own, own, CONSTANTS, *foreign_values(), *generators())]
+    return [[plain, plain, each, each] for each in (*own, own, CONSTANTS, *foreign_values(), *generators())]
+
+
+@functools.cache
+def states() -> list[bytes]:
+    return list(map(dump, samples()))
+
+
+@functools.cache
+def split_states() -> list[bytes]:
+    return [dump_sections(each, [each[2], zoo.Box(each), {(each[0], ())}]) for each in samples()]
 
 
 def seeds() -> list[bytes]:
-    return [*states(), b"\0seed"]
+    return [*states(), *split_states()[:3], b"\0seed"]
 
 
 def mutated(rng: random.Random) -> bytes:
-    forms, links, values = map(list, decode_tables_untrusted(rng.choice(states()))[:3])
+    if rng.random() < 0.75:
+        return mutated_section(rng, rng.choice(states()))
+    sections = list(split_sections_untrusted(rng.choice(split_states())))
+    at = rng.randrange(2)
+    sections[at] = mutated_section(rng, sections[at])
+    return join_sections(*sections)
+
+
+def mutated_section(rng: random.Random, data: bytes) -> bytes:
+    forms, links, values = map(list, decode_tables_untrusted(data)[:3])
     for _ in range(rng.choice([1, 1, 2, 4])):
         at = rng.randrange(1, len(values))
         link = values[:at].count(LINK)

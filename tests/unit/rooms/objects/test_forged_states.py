@@ -13,7 +13,7 @@ from failover.rooms.values.conversion import encode
 from failover.rooms.values.shapes import Mismatch
 from tests.simulation.fuzz.targets import objects
 from tests.unit.rooms.support import zoo
-from tests.unit.rooms.support.graphs import CATALOG, dump
+from tests.unit.rooms.support.graphs import CATALOG, dump, dump_sections
 
 
 def forged(name, codec="", items=(), **attributes):
@@ -26,9 +26,22 @@ def constant(name):
     return encode_tables(Tables([FormName(name, is_constant=True).encode()], [0], [LINK, 0]))
 
 
+def static_row(*row):
+    return encode_tables(Tables([encoding.STATIC_ROW], [0], [LINK, 0, *row]))
+
+
 def as_set(members):
     """Return the bytes of a set that this process could not build."""
-    tables = decode_tables_untrusted(dump(zoo.Hand(members)))
+    return root_as_set(dump(zoo.Hand(members)))
+
+
+def as_set_with_static(static, members):
+    first, rest = encoding.split_sections_untrusted(dump_sections(static, zoo.Hand(members(static))))
+    return encoding.join_sections(first, root_as_set(rest))
+
+
+def root_as_set(data):
+    tables = decode_tables_untrusted(data)
     return encode_tables(tables._replace(forms=[FormName("set", False, "set").encode(), *tables.forms[1:]]))
 
 
@@ -67,7 +80,13 @@ def test_a_well_formed_forgery_loads_without_running_any_of_the_class():
         (forged("numpy.ndarray", "numpy.ndarray", ["O8", 1, 1, bytes(8)]), "has the dtype"),
         (forged("numpy.ndarray", "numpy.ndarray", ["<i8", 1, 10**12, bytes(8)]), "reshape"),
         (forged("numpy.Generator", "numpy.Generator", ["MT19937", bytes(2496), 10**6]), "out of range"),
-        (encode([LINK, 3]), "newer version"),
+        (encode([LINK, 4]), "newer version"),
+        (encoding.join_sections(dump([]), static_row(1)), "static object that does not exist"),
+        (encoding.join_sections(dump([]), static_row(-1)), "static object that does not exist"),
+        (encoding.join_sections(dump([]), static_row()), "static object that does not exist"),
+        (encoding.join_sections(dump_sections([], []), dump([])), "lacks a section"),
+        (encoding.join_sections(dump([]), dump_sections([], [])), "lacks a table"),
+        (static_row(0), "form is invalid"),
         (encode({"a": 1}), "another format"),
         (dump([1, 2])[:-1], "invalid CBOR"),
     ],
@@ -113,6 +132,13 @@ BOMBS = {
     "disguised depth": lambda: as_set(with_attributes_that_lead_back(100, 1)),
     "colliding frozensets": lambda: as_set([(colliding_frozenset(),) * 100 for _ in range(2)]),
     "shared tuples": lambda: as_set([nested(lambda part: (part,) * 8, 20)]),
+    "static tuples": lambda: as_set_with_static(nested(lambda part: (part,) * 8, 9), lambda bomb: [bomb]),
+    "static tuples in a key": lambda: as_set_with_static(
+        zoo.Named(nested(lambda part: (part,) * 8, 9)), lambda named: [named]
+    ),
+    "partly static tuples": lambda: as_set_with_static(
+        nested(lambda part: (part,) * 8, 5), lambda inner: [nested(lambda part: (part,) * 8, 4, inner)]
+    ),
     "deep tuples": lambda: as_set([zoo.Named(nested(lambda part: (part,), 100))]),
     "shared tuples in a key": lambda: as_set([zoo.Named(nested(lambda part: (part,) * 8, 20))]),
     "deep tuples outside a key": lambda: dump(nested(lambda part: zoo.Pair(part, 0), 100)),

@@ -20,7 +20,7 @@ import pygame
 from failover.rooms import Game, Player, adapter, move
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.constants import Constants
-from failover.rooms.objects.encoding import Numbering
+from failover.rooms.objects.encoding import Numbering, join_sections
 from failover.rooms.objects.reader import read_untrusted
 from failover.rooms.objects.writer import write
 from tests.unit.rooms.support import zoo
@@ -31,6 +31,12 @@ CONSTANTS = (zoo.NOTHING, zoo.EMPTY, zoo.Suit.SPADES, zoo.Wall.NORTH | zoo.Wall.
 
 def dump(state):
     return write(CATALOG, Constants(CATALOG), state, Numbering()).data
+
+
+def dump_sections(static, state):
+    first = write(CATALOG, Constants(CATALOG), static, Numbering())
+    rows = {key: row for row, key in enumerate(first.objects)}
+    return join_sections(first.data, write(CATALOG, Constants(CATALOG), state, Numbering(), static_rows=rows).data)
 
 
 def reloaded(state):

@@ -1,0 +1,48 @@
+"""Lets the successive views of one reader share their static objects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import NamedTuple
+
+from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.change_watch import ChangeWatch
+from failover.rooms.objects.reader import Loaded
+from failover.rooms.objects.static_advice import ChangeRate, StaticAdvice
+
+
+class _Copy(NamedTuple):
+    key: object
+    loaded: Loaded
+    watch: ChangeWatch
+
+
+class StaticCache:
+    """Holds one copy of a static section, until the section or the copy changes.
+
+    Args:
+        samples: Whether each use checks only some of the objects. That suffices for a game loop's drawing code,
+            whose changes affect only its own picture.
+    """
+
+    def __init__(self, *, samples: bool = False) -> None:
+        self._has_changed = ChangeWatch.sample_has_changed if samples else ChangeWatch.has_changed
+        self._copy: _Copy | None = None
+        self._rate = ChangeRate()
+
+    def get(self, catalog: Catalog, advice: StaticAdvice, key: object, load: Callable[[], Loaded]) -> Loaded:
+        """Return the result of `load`, or an earlier one with the same `key`."""
+        copy = self._copy
+        if copy is not None and copy.key == key:
+            if not self._has_changed(copy.watch):
+                self._rate.record_reuse()
+                return copy.loaded
+            self._has_changed = ChangeWatch.has_changed  # this reader is now known to change its views
+            if self._rate.record_change():
+                advice.warn_of_changed_views(copy.watch.first_changed())
+        self._copy = None
+        loaded = load()
+        with suppress(Exception):  # an adapter's `dump` can fail on this computer, which only prevents sharing
+            self._copy = _Copy(key, loaded, ChangeWatch(catalog, loaded.objects, ignores_caches=True))
+        return loaded

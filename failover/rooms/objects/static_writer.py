@@ -1,0 +1,92 @@
+"""Encodes a state in two sections, and reuses the static one for as long as none of its objects changes.
+
+The static section holds everything that is reachable from a marked attribute. The split thus affects only speed:
+if a tile refers to a moving unit, the unit is static too, and each of its moves encodes the section again.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from failover.rooms.objects.catalog import Catalog
+from failover.rooms.objects.change_watch import ChangeWatch
+from failover.rooms.objects.constants import Constants
+from failover.rooms.objects.encoding import Numbering, join_sections
+from failover.rooms.objects.reader import Loaded
+from failover.rooms.objects.snapshots import is_media
+from failover.rooms.objects.static_advice import ChangeRate, StaticAdvice
+from failover.rooms.objects.static_marks import Marked, StaticMarks
+from failover.rooms.objects.writer import Written, write
+
+
+class StaticSection(Numbering):
+    """The `Numbering.static` of a state that this program has written, together with the section itself."""
+
+    def __init__(self, catalog: Catalog, marked: list[Marked], written: Written) -> None:
+        super().__init__(written.numbering.codes, written.numbering.numbers)
+        self._catalog = catalog
+        self._objects = list(written.objects.values())
+        self.data = written.data
+        self.rows = {key: row for row, key in enumerate(written.objects)}
+        self.constants = [written.objects[key] for key in catalog.constants if key in self.rows]
+        self.watch = ChangeWatch(catalog, self._objects)
+        self._outermost = {id(each.value) for each in marked if id(each.owner) not in self.rows}
+
+    def matches(self, marked: list[Marked]) -> bool:
+        """Return whether the section holds all these values, and none that has been replaced."""
+        return self._outermost <= {id(each.value) for each in marked} <= self.rows.keys()
+
+    def as_loaded(self) -> Loaded | None:
+        """Return the objects if they are as good as newly loaded ones, so that a rejected move stays cheap."""
+        if self.watch.has_changed() or not all(each is None or is_media(each) for each in self._transients()):
+            return None  # a transient may hold the effects of a failed call, or the objects that it has discarded
+        return Loaded(self._objects[0], self, [], self._objects, {})
+
+    def _transients(self) -> list[Any]:
+        kinds = {cls: kind for cls, kind in self._catalog.kinds.items() if kind.transients}
+        values = {}
+        for owner in self._objects if kinds else ():
+            if (kind := kinds.get(type(owner))) and id(owner) not in self._catalog.constants:
+                for name, value in kind.attributes(owner).items():
+                    if kind.is_transient(name):
+                        values[id(value)] = value
+        return list(values.values())
+
+
+class StaticWriter:
+    """Writes the states of a game that has `static` entries. Without `advice`, it does not warn."""
+
+    def __init__(self, catalog: Catalog, constants: Constants, advice: StaticAdvice | None) -> None:
+        self._catalog = catalog
+        self._constants = constants
+        self._marks = StaticMarks(catalog)
+        self._advice = advice
+        self._rate = ChangeRate()
+
+    def write(self, root: object, previous: Numbering, *, has_variables: bool) -> Written:
+        """Like `writer.write`. The result has a `static` only if that section had to be encoded."""
+        section = previous.static
+        if isinstance(section, StaticSection):
+            if not section.watch.has_changed():
+                written = self._write_rest(root, previous, section, has_variables)
+                if section.matches(self._marks.among(written.objects.values())):
+                    for constant in section.constants:
+                        self._constants.check(constant)
+                    self._rate.record_reuse()
+                    return written
+            if self._rate.record_change() and self._advice is not None:
+                self._advice.warn_of_changes(root, section.watch.first_changed())
+        marked = self._marks.find(root)
+        static = write(self._catalog, self._constants, [each.value for each in marked], section or Numbering())
+        section = StaticSection(self._catalog, marked, static)
+        written = self._write_rest(root, previous, section, has_variables)
+        return written._replace(static=static, is_delicate=written.is_delicate or static.is_delicate)
+
+    def _write_rest(
+        self, root: object, previous: Numbering, section: StaticSection, has_variables: bool
+    ) -> Written:
+        rest = write(
+            self._catalog, self._constants, root, previous, has_variables=has_variables, static_rows=section.rows
+        )
+        rest.numbering.static = section
+        return rest._replace(data=join_sections(section.data, rest.data))
