@@ -37,6 +37,7 @@ from tests.tools.benchmarks import (
     report,
     restart,
     rooms,
+    scale,
     sidecar_load,
     simulator,
     speed,
@@ -44,6 +45,7 @@ from tests.tools.benchmarks import (
 )
 from tests.tools.benchmarks.bench import Bench, Sizes
 from tests.tools.benchmarks.report import Row
+from tests.tools.benchmarks.scale_game import SCENARIOS
 
 BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "floor": speed.floors,
@@ -54,6 +56,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "objects": objects.objects,
     "real-time": real_time.real_time,
     "loop": loop.loop,
+    "scale": scale.scale,
     "long-loop": long_loop.long_loop,
     "guests": guests.guests,
     "kill": changes.kills,
@@ -120,6 +123,13 @@ COMPARABLE = (
     metavar="PROFILE",
     help="Emulate this link in `departures`, `loop` and `real-time`, such as office.",
 )
+@click.option(
+    "--scenario",
+    "scenarios",
+    multiple=True,
+    type=click.Choice(tuple(SCENARIOS)),
+    help="Run only this scenario of `scale`. Can be repeated.",
+)
 @click.option("--baseline", metavar="REV", help=f"Also run {', '.join(COMPARABLE)} on this git revision.")
 @click.option("--repeat", type=click.IntRange(1), default=1, help="Report the medians of this many repetitions.")
 @click.option("--no-rival", is_flag=True, help="Skip the comparisons with PySyncObj and etcd.")
@@ -137,6 +147,7 @@ def main(
     kills: int | None,
     commits: int | None,
     link: str,
+    scenarios: tuple[str, ...],
     baseline: str | None,
     repeat: int,
     no_rival: bool,
@@ -154,7 +165,7 @@ def main(
     compileall.compile_dir(ROOT / "failover", quiet=1)
     began, failed = time.monotonic(), False
     with tempfile.TemporaryDirectory(dir=folder, prefix="benchmarks-") as place:
-        bench = Bench(sizes, Path(place), errors.log, with_rival=not no_rival, link=link)
+        bench = Bench(sizes, Path(place), errors.log, with_rival=not no_rival, link=link, scenarios=scenarios)
         if profile:
             console.print(profiling.profile(bench), markup=False, highlight=False)
             return

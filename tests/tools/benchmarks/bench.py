@@ -32,6 +32,7 @@ class Sizes:
     startups: int = 7
     idle_s: float = 15.0
     paced_s: float = 15.0
+    scale_s: float = 8.0
     loop_minutes: tuple[float, ...] = (10, 60)
     http_s: int = 5
     grown_commits: int = 300_000
@@ -57,6 +58,7 @@ class Sizes:
             startups=1,
             idle_s=2.0,
             paced_s=2.0,
+            scale_s=1.0,
             loop_minutes=(0.5,),
             http_s=1,
             grown_commits=20_000,
@@ -93,6 +95,8 @@ class Bench:
     with_rival: bool = True
     link: str = ""
     """The link profile that the members of the `departures` benchmark emulate; empty for plain loopback."""
+    scenarios: tuple[str, ...] = ()
+    """The scenarios of the `scale` benchmark; empty for all."""
     root: Path = ROOT
     """The source tree whose library is measured."""
     references: dict[str, Any] = field(default_factory=dict)

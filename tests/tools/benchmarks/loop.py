@@ -1,14 +1,15 @@
 """Measures a `@tick(60)` loop beside a plain UDP server, with three players and 100 moving objects.
 
 The plain server also runs with `share_hosting`. States and latencies are those of the two players who do not
-host. All servers get the same seeds, so their links stall equally often.
+host. All servers get the same seeds, so their links stall equally often. The link emulator would distort a
+comparison of CPU time, so that is left to `scale`.
 """
 
 from __future__ import annotations
 
 import statistics
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -59,9 +60,9 @@ def loop(bench: Bench) -> list[Row]:
 
 def _compare(bench: Bench, link: str) -> list[Row]:
     bench.say(f"loop: three players on {link}")
-    plain_host, *plain = _play(bench, link, kind="plain")
-    hosting_host, *hosting = _play(bench, link, kind="hosting")
-    host, *room = _play(bench, link)
+    _, *plain = _play(bench, link, kind="plain")
+    _, *hosting = _play(bench, link, kind="hosting")
+    _, *room = _play(bench, link)
     allowance_ms = 1000 * (2 * sum(find_profile(link).delay_s) + 1 / RATE)  # a round trip and a frame
     rows = [
         ("states drawn, plain server", _states(plain), "/s", None),
@@ -73,9 +74,6 @@ def _compare(bench: Bench, link: str) -> list[Row]:
         ("input to view, difference", _latency_ms(room) - _latency_ms(plain), "ms", at_most(allowance_ms)),
         ("input to view, share_hosting", _latency_ms(hosting), "ms", None),
         ("input to view, share_hosting to plain", _latency_ms(hosting) / _latency_ms(plain), "x", at_most(1.1)),
-        ("CPU of the host's process, plain server", 100 * plain_host["cpu"], "%", None),
-        ("CPU of the host's process, room", 100 * host["cpu"], "%", at_most(33)),
-        ("CPU of the host's process, share_hosting", 100 * hosting_host["cpu"], "%", None),
     ]
     return [Row(name=f"{link}: {name}", value=value, unit=unit, goal=goal) for name, value, unit, goal in rows]
 
@@ -91,19 +89,26 @@ def _latency_ms(results: list[dict[str, Any]]) -> float:
 
 
 @contextmanager
+def start_players(bench: Bench, module: str, options: Sequence[dict[str, Any]]) -> Iterator[list[Child]]:
+    """Start a process for each item of `options`, and wait until they are all in one match."""
+    with bench.storages("sqlite") as folder, ExitStack() as stack:
+        players = []
+        ticket = ""
+        for seat, own in enumerate(options):
+            child = Child(module, own | {"seat": seat, "folder": str(folder), "ticket": ticket})
+            players.append(stack.enter_context(child))
+            ticket = child.wait(0)["ticket"]
+        for player in players:
+            player.ask("settle")
+        yield players
+
+
+@contextmanager
 def _party(
     bench: Bench, link: str, *, kind: str = "room", sync_s: float = 0, seed: int = 0
 ) -> Iterator[list[Child]]:
-    with bench.storages("sqlite") as folder, ExitStack() as stack:
-        options = {"kind": kind, "folder": str(folder), "link": link, "sync_s": sync_s, "ticket": ""}
-        players = []
-        for seat in range(PLAYERS):
-            players.append(
-                stack.enter_context(Child(loop_players.__name__, options | {"seat": seat, "seed": seed + seat}))
-            )
-            options["ticket"] = players[-1].wait(0)["ticket"]
-        for player in players:
-            player.ask("settle")
+    options = [{"kind": kind, "link": link, "sync_s": sync_s, "seed": seed + seat} for seat in range(PLAYERS)]
+    with start_players(bench, loop_players.__name__, options) as players:
         time.sleep(WARM_UP_S)
         yield players
 

@@ -88,19 +88,46 @@ class Bounce(Game[World]):
 class RoomPlayer:
     """Plays through the library."""
 
-    def __init__(self, seat: int, ticket: str, net: NetSettings) -> None:
+    def __init__(self, seat: int, ticket: str, net: NetSettings, game: type[Game[Any]] = Bounce) -> None:
         options: dict[str, Any] = {"name": f"Player {seat}", "bind": "127.0.0.1", "settings": Settings(net=net)}
-        self._room = join_room(Bounce, ticket, **options) if ticket else create_room(Bounce, **options)
+        self._room = join_room(game, ticket, **options) if ticket else create_room(game, **options)
         self._room.ready()
         self.ticket = self._room.ticket
+
+    @property
+    def is_host(self) -> bool:
+        return self._room.is_host
 
     def is_settled(self) -> bool:
         return self.frame(0) is not None and self._room.failures_survived > 0
 
-    def frame(self, value: int) -> World | None:
+    def frame(self, value: int) -> Any:
         self._room.publish(value)
         self._room.poll()
         return self._room.view
+
+
+def fragments_of(ticks: int, state: bytes) -> list[bytes]:
+    """Split a state into datagrams."""
+    parts = [state[at : at + FRAGMENT_SIZE] for at in range(0, len(state), FRAGMENT_SIZE)]
+    return [FRAGMENT.pack(ticks, number, len(parts)) + part for number, part in enumerate(parts)]
+
+
+class Reassembler:
+    """Reverses `fragments_of`, on a link that does not reorder."""
+
+    def __init__(self) -> None:
+        self._current: object = None
+        self._parts: dict[int, bytes] = {}
+
+    def add(self, fragment: bytes, sender: object) -> bytes | None:
+        """Return the state if this fragment completes it."""
+        ticks, number, count = FRAGMENT.unpack_from(fragment)
+        if (sender, ticks) != self._current:
+            self._current = (sender, ticks)
+            self._parts = {}
+        self._parts[number] = fragment[FRAGMENT.size :]
+        return b"".join(self._parts.values()) if len(self._parts) == count else None
 
 
 class PlainPlayer:
@@ -157,30 +184,23 @@ class PlainPlayer:
             world.update(self._inputs, 1 / RATE)
             data = pickle.dumps(world)
             self._latest = (_ip_of(self._seat), data)
-            fragments = [data[at : at + FRAGMENT_SIZE] for at in range(0, len(data), FRAGMENT_SIZE)]
+            fragments = fragments_of(world.ticks, data)
             for client in self._clients:
-                for number, fragment in enumerate(fragments):
-                    self._transport.send(FRAGMENT.pack(world.ticks, number, len(fragments)) + fragment, client)
+                for fragment in fragments:
+                    self._transport.send(fragment, client)
             if save:
                 save(world)
 
     async def _receive_all(self) -> None:
-        current = None
-        fragments: dict[int, bytes] = {}
+        reassembler = Reassembler()
         while True:
             data, sender = await self._receive()
             if len(data) == INPUT.size:  # a fragment's header alone is longer
                 seat, value = INPUT.unpack(data)
                 self._inputs[seat] = value
                 self._clients.add(sender)
-            elif sender.ip == self._server_ip:
-                ticks, number, count = FRAGMENT.unpack_from(data)
-                if (sender, ticks) != current:  # the emulated links do not reorder
-                    current = (sender, ticks)
-                    fragments = {}
-                fragments[number] = data[FRAGMENT.size :]
-                if len(fragments) == count:
-                    self._latest = (sender.ip, b"".join(fragments.values()))
+            elif sender.ip == self._server_ip and (state := reassembler.add(data, sender)):
+                self._latest = (sender.ip, state)
 
     async def _receive(self) -> tuple[bytes, Address]:
         while (datagram := self._transport.receive_nowait()) is None:
@@ -252,7 +272,6 @@ def _ip_of(seat: int) -> str:
 def play(player: RoomPlayer | PlainPlayer, seat: int, duration_s: float) -> dict[str, Any]:
     """Run the frame loop. The input is the frame's number, so the view shows how many frames it took."""
     began = time.monotonic()
-    cpu_began = time.process_time()
     ticks: list[int] = []
     latencies: list[int] = []
     changed_at = began
@@ -275,7 +294,6 @@ def play(player: RoomPlayer | PlainPlayer, seat: int, duration_s: float) -> dict
         "latency_frames": latencies,
         "standstill_s": standstill_s,
         "has_migrated": isinstance(player, HostingPlayer) and player.servers_started != int(seat == 0),
-        "cpu": (time.process_time() - cpu_began) / took_s,
     }
 
 

@@ -1,0 +1,67 @@
+"""Measures how the cost of a `@tick(60)` room grows with the game, beside a server on bare sockets.
+
+That server's figures are the floor. Only the `upload` scenario emulates a link, and it reports no CPU time.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from statistics import fmean
+
+from tests.support.waiting import DEADLINE_S
+from tests.tools.benchmarks import scale_players
+from tests.tools.benchmarks.bench import Bench
+from tests.tools.benchmarks.loop import WARM_UP_S, start_players
+from tests.tools.benchmarks.report import Row
+from tests.tools.benchmarks.scale_game import SCENARIOS
+
+HOST_CPU = "host's CPU per tick"
+
+
+@dataclass(frozen=True)
+class Figure:
+    value: float
+    unit: str
+
+
+def scale(bench: Bench) -> list[Row]:
+    """Run the selected scenarios, or all of them."""
+    rows = []
+    for name in bench.scenarios or SCENARIOS:
+        bench.say(f"scale: {name}")
+        bare = _measure(bench, name, "bare", bench.sizes.scale_s / 2)
+        room = _measure(bench, name, "room", bench.sizes.scale_s)
+        for label, figure in room.items():
+            rows.append(
+                Row(name=f"{name}: {label}", value=figure.value, unit=figure.unit, floor=bare[label].value)
+            )
+        if HOST_CPU in room:
+            ratio = room[HOST_CPU].value / bare[HOST_CPU].value
+            rows.append(Row(name=f"{name}: {HOST_CPU}, room to bare sockets", value=ratio, unit="x"))
+    return rows
+
+
+def _measure(bench: Bench, name: str, kind: str, duration_s: float) -> dict[str, Figure]:
+    scenario = SCENARIOS[name]
+    warm_up_s = 2 * duration_s if scenario.upload_bits_per_s else WARM_UP_S  # a backlog takes time to build
+    options = [{"kind": kind, "scenario_name": name}] * scenario.players
+    with start_players(bench, scale_players.__name__, options) as players:
+        requests = [(each, each.send("play", warm_up_s=warm_up_s, duration_s=duration_s)) for each in players]
+        results = [each.wait(number, warm_up_s + duration_s + DEADLINE_S) for each, number in requests]
+    host, *others = sorted(results, key=lambda each: not each["is_host"])
+    if host is not results[0]:
+        bench.say(f"scale: the host moved in {name}, so its figures may include time as a follower")
+    figures = {
+        "ticks": Figure(host["ticks"] / host["took_s"], "/s"),
+        "host's frames": Figure(host["frames"] / host["took_s"], "/s"),
+        "states that a follower draws": Figure(fmean(each["states"] / each["took_s"] for each in others), "/s"),
+        "age of the oldest view, p50": Figure(1000 * max(each["age_s"] for each in results), "ms"),
+        "host's upload": Figure(8 * host["sent"] / host["took_s"] / 1e6, "Mbit/s"),
+    }
+    if "written" in host:
+        figures["host's disk writes"] = Figure(3600 * host["written"] / host["took_s"] / 1e9, "GB/h")
+    if not scenario.upload_bits_per_s:
+        follower_cpu_s = fmean(each["cpu_s"] for each in others)
+        figures["follower's CPU per tick"] = Figure(1000 * follower_cpu_s / host["ticks"], "ms")
+        figures[HOST_CPU] = Figure(1000 * host["cpu_s"] / host["ticks"], "ms")
+    return figures
