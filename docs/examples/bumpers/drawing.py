@@ -27,6 +27,15 @@ def open_window(name: str) -> Surface:
     return pygame.display.set_mode(SIZE)
 
 
+def pressed_keys() -> list[int] | None:
+    """Return the keys that were pressed since the last call, or None if the window was closed."""
+    # Unlike a plain get(), wait() lets other threads run while the window is dragged on Windows.
+    events = [pygame.event.wait(1), *pygame.event.get(pump=False)]
+    if any(event.type == pygame.QUIT for event in events):
+        return None
+    return [event.key for event in events if event.type == pygame.KEYDOWN]
+
+
 def held_direction() -> tuple[int, int]:
     keys = pygame.key.get_pressed()
     return keys[pygame.K_RIGHT] - keys[pygame.K_LEFT], keys[pygame.K_DOWN] - keys[pygame.K_UP]

@@ -48,8 +48,7 @@ def main(name: str, port: str, address: str = "127.0.0.1") -> None:
     client.connect(address, int(port))
     screen = drawing.open_window(name)
     clock = pygame.time.Clock()
-    while not pygame.event.get(pygame.QUIT):
-        keys = [event.key for event in pygame.event.get(pump=False) if event.type == pygame.KEYDOWN]
+    while (keys := drawing.pressed_keys()) is not None:
         client.step(keys)
         banner = client.banner()
         drawing.draw(screen, client.world, client.seat, status=f"Server port {port}", banner=banner)

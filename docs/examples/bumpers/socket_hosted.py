@@ -20,7 +20,7 @@ def main(name: str, port: str, code: str | None = None) -> None:
         server = epoch = None
         screen = drawing.open_window(name)
         clock = pygame.time.Clock()
-        while not pygame.event.get(pygame.QUIT):
+        while (keys := drawing.pressed_keys()) is not None:
             for change in hosting.poll():
                 if isinstance(change, BecomeHost):
                     epoch = change.epoch
@@ -37,7 +37,6 @@ def main(name: str, port: str, code: str | None = None) -> None:
             if server and epoch:
                 server.step()
                 hosting.save((server.world, server.seats), epoch)
-            keys = [event.key for event in pygame.event.get(pump=False) if event.type == pygame.KEYDOWN]
             client.step(keys)
             banner, notice = handle_prompt(hosting, keys, client.banner())
             status = f"Code {hosting.code}"

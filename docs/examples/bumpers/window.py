@@ -21,7 +21,8 @@ def play(room: Room[World], screen: pygame.Surface) -> None:
     clock = pygame.time.Clock()
     notice = ""
     while True:
-        for event in pygame.event.get():
+        # Unlike a plain get(), wait() lets the room run while the window is dragged on Windows.
+        for event in [pygame.event.wait(1), *pygame.event.get(pump=False)]:
             if event.type == pygame.QUIT:
                 return
             if event.type == pygame.KEYDOWN:

@@ -35,7 +35,8 @@ class Window:
     def run(self) -> None:
         clock = pygame.time.Clock()
         while True:
-            for event in pygame.event.get():
+            # Unlike a plain get(), wait() lets the room run while the window is dragged on Windows.
+            for event in [pygame.event.wait(1), *pygame.event.get(pump=False)]:
                 if event.type == pygame.QUIT:
                     return
                 if event.type == pygame.KEYDOWN:
