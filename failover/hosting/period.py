@@ -23,7 +23,8 @@ from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import Save
 from failover.rooms.protocol.view import RoomView, Signal
-from failover.rooms.reply import Reply, trio_caller
+from failover.rooms.reply import CALLBACK_WORKER, Reply, trio_caller
+from failover.rooms.threads.worker import Worker
 
 INTERVAL_S = 0.1
 """The time between two saves whose replies the program ignores. Each one costs every computer a disk write."""
@@ -41,8 +42,10 @@ def refused_save() -> Reply[None]:
 class _SaveReply(Reply[None]):
     """Reports that the program is waiting for it. `result` and `await` call these methods too."""
 
-    def __init__(self, on_wait: Callable[[Reply[None]], None], committing_thread: int) -> None:
-        super().__init__()
+    def __init__(
+        self, on_wait: Callable[[Reply[None]], None], committing_thread: int, worker: Worker | None
+    ) -> None:
+        super().__init__(worker=worker)
         self._committing_thread = committing_thread
         self._on_wait = on_wait
 
@@ -53,8 +56,8 @@ class _SaveReply(Reply[None]):
     def exception(self, timeout: float | None = None) -> BaseException | None:
         if not self.done() and timeout != 0 and threading.get_ident() == self._committing_thread:
             raise UsageError(
-                "waiting for this save would block the thread that commits it; use add_done_callback inside a "
-                "callback, and `await reply` under trio"
+                "waiting for this save would block the thread that commits it; "
+                "use `await reply` or add_done_callback"
             )
         return super().exception(timeout)
 
@@ -82,6 +85,7 @@ class Period:
         """`StopHost.reason`, or "" while saves are accepted."""
         self._run_soon = trio_caller()
         self._thread = threading.get_ident()
+        self._callback_worker = CALLBACK_WORKER.get()
         self._changed = Signal()
         self._lock = threading.Lock()
         self._waiting: list[Reply[None]] = []
@@ -93,7 +97,7 @@ class Period:
 
     def save(self, world: bytes) -> Reply[None]:
         """Replace the waiting save."""
-        reply = _SaveReply(self._hurry, self._thread)
+        reply = _SaveReply(self._hurry, self._thread, self._callback_worker)
         with self._lock:
             if self.stop_reason:
                 return refused_save()

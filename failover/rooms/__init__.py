@@ -19,6 +19,7 @@ package is built on the library's public API. Each part imports only those above
 
     game.py         Game, move, timer and the other names that the rules use
     events.py       the events that a player receives
+    threads/        keeps the program from blocking or starving a room's own thread
     reply.py        a future for plain code, trio and asyncio
     failures.py     distinguishes a failure of the rules from Ctrl+C and cancellation
     codes.py        compares typed codes, tickets and names

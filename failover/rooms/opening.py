@@ -16,13 +16,19 @@ from failover import ListedGame, UsageError
 from failover.node.runtime.loop_thread import LoopThread
 from failover.rooms import tryout
 from failover.rooms.game import Game, Live, Lobby, Player
-from failover.rooms.reply import is_in_trio
+from failover.rooms.reply import CALLBACK_WORKER, is_in_trio
 from failover.rooms.room import Room, View
 from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session import log_filter
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.session import Session, open_session
+from failover.rooms.threads.catch_up import CatchUp
+from failover.rooms.threads.output import guarded_output
+from failover.rooms.threads.worker import Worker
+
+CALLBACK_EXIT_TIMEOUT_S = 5.0
+"""How long the program's exit waits for a callback, which may be waiting for a window that no longer exists."""
 
 
 class GameTypes(Protocol[View, Lobby, Live]):  # type: ignore[misc]  # `Room` also accepts a `Live`
@@ -217,9 +223,13 @@ def _start_thread(options: RoomOptions) -> LoopThread[Room[Any]]:
             thread.cancel()
             thread.join()
 
-        async with _open_session(options) as session:
-            on_open(Room(options.schema, session.link, close))
-            await session.link.notifier.wait_until(lambda: False)  # until the room is closed
+        catch_up = CatchUp()
+        trio.lowlevel.add_instrument(catch_up)
+        with guarded_output(), Worker("callbacks", exit_timeout_s=CALLBACK_EXIT_TIMEOUT_S) as callbacks:
+            CALLBACK_WORKER.set(callbacks)
+            async with _open_session(options) as session:
+                on_open(Room(options.schema, session.link, close, catch_up))
+                await session.link.notifier.wait_until(lambda: False)  # until the room is closed
 
     thread: LoopThread[Room[Any]] = LoopThread("room", main)
     thread.start()

@@ -5,11 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from contextlib import suppress
+from functools import partial
 from typing import Any, TypeVar
 
 import trio
 
+from failover.rooms.threads.worker import Worker
+
 _T = TypeVar("_T")
+
+CALLBACK_WORKER = trio.lowlevel.RunVar[Worker | None]("callback worker", default=None)
+"""Runs the program's callbacks, if the current trio loop is a room's own."""
+_WAKING_MODULES = (__name__, "asyncio.futures")
+"""The callbacks of `await` and `asyncio.wrap_future` only wake a task, and must not queue behind the program's."""
 
 
 class Reply(Future[_T]):
@@ -19,9 +27,10 @@ class Reply(Future[_T]):
     result raises `InvalidMove` if the call was rejected. It also updates `Room.view` to include the move.
     """
 
-    def __init__(self, on_result: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, on_result: Callable[[], None] = lambda: None, worker: Worker | None = None) -> None:
         super().__init__()
         self._on_result = on_result
+        self._worker = worker
         self.set_running_or_notify_cancel()  # a call cannot be withdrawn
 
     def result(self, timeout: float | None = None) -> _T:
@@ -29,6 +38,20 @@ class Reply(Future[_T]):
         self.exception(timeout)
         self._on_result()
         return super().result()
+
+    def add_done_callback(self, fn: Callable[[Future[_T]], object]) -> None:
+        """Call `fn(reply)` once the call has finished, even if the program does not poll.
+
+        A room's callbacks run in order in a thread of their own, so one that blocks delays only the later ones.
+        If the reply is done and no callback is pending, `fn` runs at once in the caller's thread. If the room was
+        opened under trio, callbacks run in that event loop, and must not block.
+        """
+        worker = self._worker
+        only_wakes = getattr(fn, "__module__", None) in _WAKING_MODULES
+        if worker is None or only_wakes or (self.done() and not worker.backlog):
+            super().add_done_callback(fn)
+        else:
+            super().add_done_callback(lambda reply: worker.submit(partial(fn, reply)))
 
     def __await__(self) -> Generator[Any, None, _T]:
         yield from self._wait().__await__()

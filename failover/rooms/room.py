@@ -31,9 +31,10 @@ from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.player.link import Link, MemberTask
 from failover.rooms.player.outbox import Call
 from failover.rooms.protocol import commands
-from failover.rooms.reply import Reply
+from failover.rooms.reply import CALLBACK_WORKER, Reply
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.schema import Schema
+from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.values.conversion import Mismatch
 
 View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
@@ -52,10 +53,14 @@ class Room(Generic[View, Lobby, Live]):
 
     __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]  # accepts fewer than three types
 
-    def __init__(self, schema: Schema, link: Link, close: Callable[[bool], None]) -> None:
+    def __init__(
+        self, schema: Schema, link: Link, close: Callable[[bool], None], catch_up: CatchUp | None = None
+    ) -> None:
         self._schema = schema
         self._link = link
         self._close = close
+        self._catch_up = catch_up
+        self._callback_worker = CALLBACK_WORKER.get()
         self._lock = threading.Lock()
         self._reader = Reader(schema, link.inbox)
         self._unread: deque[RoomEvent] = deque()
@@ -69,12 +74,15 @@ class Room(Generic[View, Lobby, Live]):
         """Update the room's properties, and return the events since the last call.
 
         While a program has not polled for two seconds, the room also prints pauses and splits on standard error.
+        If the room's thread is behind, as when the game holds the GIL between frames, this call lets it run for up
+        to 12 ms.
 
         Args:
             timeout: If there are no events, wait up to this many seconds for one.
         """
+        has_paused = self._catch_up is not None and self._catch_up.pause()
         change = self._link.notifier.next_change() if timeout > 0 else None
-        events = self._take_events(is_paced=change is None)
+        events = self._take_events(is_paced=change is None, has_paused=has_paused)
         if change is None or events:
             return events
         with suppress(TimeoutError):
@@ -488,7 +496,7 @@ class Room(Generic[View, Lobby, Live]):
     def _send(
         self, name: str, command: commands.Command, load: Callable[[object], object] = lambda _: None
     ) -> Reply[Any]:
-        reply: Reply[Any] = Reply(self._refresh)
+        reply: Reply[Any] = Reply(self._refresh, self._callback_worker)
         self._link.outbox.send(Call(name, command, reply, load, self._shown_run()))
         return reply
 
@@ -503,7 +511,7 @@ class Room(Generic[View, Lobby, Live]):
         return self._spawn(choice.name, partial(self._link.connectivity.choose, choice))
 
     def _spawn(self, name: str, task: MemberTask) -> Reply[None]:
-        reply: Reply[None] = Reply(self._refresh)
+        reply: Reply[None] = Reply(self._refresh, self._callback_worker)
         self._link.spawn(name, task, reply)
         return reply
 
@@ -512,20 +520,26 @@ class Room(Generic[View, Lobby, Live]):
         self._link.notifier.reject(name, reply, InvalidMove(reason))
         return reply
 
-    def _refresh(self, *, is_paced: bool = False) -> None:
+    def _refresh(self, *, is_paced: bool = False, has_paused: bool = False) -> None:
         """Advance to the latest state, and queue the events that lead to it."""
         with self._lock:
             self._interruption = self._link.connectivity.status
             publisher = self._link.publisher
-            latest = publisher.paced() if is_paced else publisher.latest
+            if not is_paced:
+                latest = publisher.latest
+            elif has_paused:
+                latest = publisher.spread(self._frame.room)
+            else:
+                latest = publisher.paced()
             if latest is not None:
                 self._reader.advance(latest.room, self._link.id, latest.run)
 
-    def _take_events(self, *, is_paced: bool = False) -> list[RoomEvent]:
+    def _take_events(self, *, is_paced: bool = False, has_paused: bool = False) -> list[RoomEvent]:
         """Only a caller that polls in every frame may be paced, because a held state wakes nothing."""
         with self._lock:
             notices = self._link.notifier.take_events()
-        self._refresh(is_paced=is_paced and not notices)  # the state must be at least as new as the notices
+        # The state must be at least as new as the notices.
+        self._refresh(is_paced=is_paced and not notices, has_paused=has_paused)
         with self._lock:
             events, state_changed = self._reader.take()
         if notices and isinstance(notices[-1], RoomClosed):  # no event may follow this one

@@ -15,6 +15,9 @@ from failover.rooms.rules.schema import Schema
 
 log = player_logger()
 
+SPREAD_MAX_S = 0.035
+"""`Publisher.spread` holds back no state that is older than this, which is about a frame at 30 Hz."""
+
 
 class Published(NamedTuple):
     """A state of the room. It is replaced as a whole, so a thread that reads it needs no lock."""
@@ -48,6 +51,20 @@ class Publisher:
             if self._clock() < until:
                 return previous
         return self.latest
+
+    def spread(self, shown: RoomState) -> Published | None:
+        """Like `paced`, while states arrive only during the pauses of `CatchUp`, so that their times mean nothing.
+
+        A state that misses one pause arrives together with the next. This keeps the second for the next frame.
+        """
+        latest = self.latest
+        held = self._held
+        if latest is None or held is None or self._clock() - latest.arrived_at > SPREAD_MAX_S:
+            return latest
+        previous, _ = held
+        if previous.run == latest.run and previous.room.revision > shown.revision:
+            return previous
+        return latest
 
     def publish(self, room: RoomState, run: int) -> None:
         """Show a state. Raises WrongVersion instead if it was written by rules that differ too much."""

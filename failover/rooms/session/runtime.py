@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Mapping
-from contextlib import AbstractAsyncContextManager, suppress
+from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,6 +16,7 @@ from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import log_bug
 from failover.rooms.rules.schema import Schema
+from failover.rooms.threads import output
 
 if TYPE_CHECKING:
     from failover.rooms.guests.server import GatewayServer
@@ -61,10 +61,7 @@ class Runtime:
 
     def print_line(self, text: str) -> None:
         """Show a line to the player. The log would not do, because a program may have directed it to a file."""
-        if sys.stderr is not None:
-            with suppress(OSError, ValueError):  # the terminal has been closed
-                sys.stderr.write(f"{text}\n")
-                sys.stderr.flush()
+        output.print_line(text)
 
     def on_bug(self, name: str, error: BaseException) -> None:
         """Report an unexpected exception in a method of the game."""

@@ -86,6 +86,7 @@ PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # library. Saved rooms get random file names, and expire by their files' modification times.
 # `ctx.random` inherits the methods of `random.Random`, but draws its numbers from `DeterministicRandom`.
 # A game's own `Random` is only stored, and the limit on loading a state concerns real processor time.
+# A simulated room has no thread of its own, so the waits between real threads use real time.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -99,6 +100,8 @@ KNOW_THE_WORLD = {
         "storage/file_location",
         "storage/scanned_files",
         "rooms/game",
+        "rooms/threads/catch_up",
+        "rooms/threads/worker",
         "rooms/objects/clocks",
         "rooms/objects/deadline",
         "rooms/objects/foreign",
