@@ -12,7 +12,7 @@ from tests.support.waiting import DEADLINE_S
 from tests.tools.benchmarks import scale_players
 from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.loop import WARM_UP_S, start_players
-from tests.tools.benchmarks.report import Row
+from tests.tools.benchmarks.report import Row, at_most
 from tests.tools.benchmarks.scale_game import SCENARIOS
 
 HOST_CPU = "host's CPU per tick"
@@ -27,6 +27,7 @@ class Figure:
 def scale(bench: Bench) -> list[Row]:
     """Run the selected scenarios, or all of them."""
     rows = []
+    host_cpu_ms = {}
     for name in bench.scenarios or SCENARIOS:
         bench.say(f"scale: {name}")
         bare = _measure(bench, name, "bare", bench.sizes.scale_s / 2)
@@ -36,8 +37,12 @@ def scale(bench: Bench) -> list[Row]:
                 Row(name=f"{name}: {label}", value=figure.value, unit=figure.unit, floor=bare[label].value)
             )
         if HOST_CPU in room:
-            ratio = room[HOST_CPU].value / bare[HOST_CPU].value
+            host_cpu_ms[name] = room[HOST_CPU].value
+            ratio = host_cpu_ms[name] / bare[HOST_CPU].value
             rows.append(Row(name=f"{name}: {HOST_CPU}, room to bare sockets", value=ratio, unit="x"))
+    if {"static-map", "no-map"} <= host_cpu_ms.keys():
+        ratio = host_cpu_ms["static-map"] / host_cpu_ms["no-map"]
+        rows.append(Row(name=f"{HOST_CPU}, static-map to no-map", value=ratio, unit="x", goal=at_most(1.7)))
     return rows
 
 

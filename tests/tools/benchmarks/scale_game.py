@@ -7,7 +7,7 @@ import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from failover.rooms import Game, GameContext, tick
+from failover.rooms import Game, GameContext, static, tick
 from tests.tools.benchmarks.loop_players import BALLS, PLAYERS, RATE, Ball
 
 MAP_SIDE = 100
@@ -20,6 +20,7 @@ class Scenario:
     players: int = PLAYERS
     objects: int = BALLS
     has_map: bool = False
+    is_map_static: bool = False
     is_spawning: bool = False
     """Whether the objects are nested and steer at random, and each tick replaces one of them."""
     render_s: float = 0.0
@@ -32,6 +33,7 @@ SCENARIOS = {
     "base": Scenario(),
     "no-map": Scenario(objects=20),
     "map": Scenario(objects=20, has_map=True),
+    "static-map": Scenario(objects=20, has_map=True, is_map_static=True),
     "busy": Scenario(render_s=0.008),
     "spawning": Scenario(is_spawning=True),
     "eight": Scenario(players=8),
@@ -89,6 +91,8 @@ class World:
 
 def game_for(scenario: Scenario) -> type[Game[World]]:
     types: list[object] = [World, Ball, Ship, Tile, TileMap]
+    if scenario.is_map_static:
+        types.append(static(World, "map"))
 
     class Scaled(Game[World]):
         id = "org.failover.benchmark.scale"
