@@ -62,6 +62,9 @@ def try_(
     input, press the player's number, or `a` for all, and type the line. `q` or Ctrl+C quits. If the standard input
     is not a terminal, each line is one command, such as `k` or `2 ready`.
 
+    Press `i` for the host's tick rate, the size of the state, and the host's upload to all other players together.
+    For a real-time game, that line also appears once for each host.
+
     In a game with guests, the players leave one seat free, and the call also waits until a phone has joined. Press
     `s` to start without a phone. With `--players`, the command neither leaves a seat nor waits.
 
@@ -132,6 +135,7 @@ class Run:
     """The output that has not been printed yet."""
     held_since: float = 0.0
     received_at: float = 0.0
+    has_shown_figures: bool = False
 
 
 class Party:
@@ -170,6 +174,9 @@ class Party:
         while self._running or self._has_input or self._keys:
             self._poll()
             self._fit_capacity()
+            for run in self._running.values():
+                if not run.has_shown_figures and run.player.marker("loop").exists():
+                    self._show_figures(run)
             if self._keys:
                 key, line = self._keys.pop(0)
                 if key == "q":
@@ -189,6 +196,9 @@ class Party:
                     self._report(f"{name} is not running. Press r to restart.")
         elif key == "k":
             self._kill_host()
+        elif key == "i":
+            if not any(map(self._show_figures, self._running.values())):
+                self._report("There are no figures yet. They need a match that has run for a few seconds.")
         elif key == "s" and self._phone.marker("expected").exists():
             self._phone.mark(expected=False)
         elif key in ("r", "e", "n"):
@@ -200,7 +210,17 @@ class Party:
 
     def _print_keys(self) -> None:
         numbers = f"1-{len(self._players)}" if len(self._players) > 1 else "1"
-        self._report(f"k: kill host  r: revive  e: restart all  n: new room  {numbers}, a: type  q: quit")
+        self._report(f"k: kill host  r: revive  e: restart all  n: new room  {numbers}, a: type  i: info  q: quit")
+
+    def _show_figures(self, run: Run) -> bool:
+        """Print a player's figures as the host, and return whether there are any."""
+        try:
+            figures = run.player.marker("figures").read_text()
+        except OSError:
+            return False
+        self._report(f"{run.player.name} hosts: {figures}. Press i to update.")
+        run.has_shown_figures = True
+        return True
 
     def _restart(self, *, is_new: bool) -> bool:
         """Start the players who are not running. Return False if the program exited before it opened a room."""
@@ -301,7 +321,7 @@ class Party:
         self._print_output(run, is_complete=True)
         del self._running[run.player.name]
         run.player.mark(expected=False, capacity=False, minimum=False, seats=False)
-        run.player.mark(entering=False, host=False, safe=False)
+        run.player.mark(entering=False, host=False, safe=False, figures=False, loop=False)
         assert run.process.stdin is not None
         run.writer.submit(run.process.stdin.close)
         run.writer.shutdown(wait=False)

@@ -108,7 +108,7 @@ class WorldStore(ObjectStore):
 
     def largest_part_of(self, world: object) -> str:
         """Like `largest_part`, for the program's world."""
-        return self._advice.largest_part(self._whole_world(world))
+        return self._advice.largest_part(self._whole_world(world), self._constants.largest())
 
     def _whole_world(self, world: object) -> WholeState:
         return WholeState(world, self.variables.current() | self._unused_variables)

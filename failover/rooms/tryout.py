@@ -10,6 +10,8 @@ saved rooms, and these marker files for each player, which the command deletes w
     Ada.entering    She is creating the room, or joining it as a new player.
     Ada.host        She is the host.
     Ada.safe        The room would survive a crash.
+    Ada.figures     She is hosting a match. The file contains her latest tick rate, state size and traffic.
+    Ada.loop        The game runs in real time, so the command shows those figures without being asked.
 
 While the file `phone.expected` exists, such players wait for a phone. The first to see one deletes the file.
 """
@@ -29,6 +31,7 @@ import trio
 import failover
 from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.rooms.game import has_guests
+from failover.rooms.player.figures import measure_host
 from failover.rooms.player.link import Link
 from failover.rooms.saved import FOLDER_VARIABLE
 from failover.rooms.session.options import RoomOptions
@@ -103,9 +106,10 @@ async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
             )
             session = await stack.enter_async_context(open_session(options))
             nursery = await stack.enter_async_context(open_unwrapping_nursery())
-            stack.callback(me.mark, host=False)
+            stack.callback(me.mark, host=False, figures=False)
             stack.callback(nursery.cancel_scope.cancel)
             nursery.start_soon(_publish, me, session.link, ticket is None)
+            nursery.start_soon(_publish_figures, me, options, session.link)
             while ticket is None and not session.link.notifier.is_closed:  # the next player needs the ticket
                 await trio.sleep(POLL_S)
                 ticket = await _read_ticket(me.folder)
@@ -169,6 +173,17 @@ async def _publish(me: Tryout, link: Link, is_creator: bool) -> NoReturn:
                 me.marker("tmp").replace(me.folder / "ticket")
                 published = ticket
         await trio.sleep(POLL_S)
+
+
+async def _publish_figures(me: Tryout, options: RoomOptions, link: Link) -> NoReturn:
+    me.mark(loop=bool(options.schema.tick_rates) or options.own_server is not None)
+    while True:
+        if figures := await measure_host(options.schema, link):
+            with suppress(OSError):  # on Windows, while the command reads the file
+                me.marker("tmp").write_text(figures)
+                me.marker("tmp").replace(me.marker("figures"))
+        else:
+            me.mark(figures=False)
 
 
 def _debuggable(options: dict[str, Any]) -> dict[str, Any]:

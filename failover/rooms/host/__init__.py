@@ -12,6 +12,7 @@ The first six modules decide what a command does. They do no I/O, so `LocalRoom`
     appending.py        appends entries to the log
     stalls.py           keeps slow calls off the clock
     host_clock.py       stops the cluster's time together with the game's clock
+    loop_times.py       finds out why a loop is behind
     loop_log.py         logs each problem of a loop once
     proposer.py         holds the working state, and proposes changes
     timekeeper.py       wakes the proposer for ticks and timers

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -12,7 +13,7 @@ from failover.logs import player_logger
 from failover.rooms.game import NO_SEAT, InvalidMove, Player
 from failover.rooms.protocol.answers import Outcome
 from failover.rooms.protocol.state import FAILURE, Emitted, RoomState, Timer
-from failover.rooms.rules.calls import GameCaller, reason_of
+from failover.rooms.rules.calls import GameCaller, Timing, reason_of
 from failover.rooms.rules.context import EMITS_MAX
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
 from failover.rooms.values.conversion import Mismatch, Plain
@@ -37,8 +38,9 @@ class Pace:
     """Returns for how long the command has been running."""
     batch_s: float = math.inf
     """A batch of moves ends early after this long."""
-    on_behind: Callable[[str], None] = lambda name: None
-    """Receives the name of a tick or a timer of which some calls were skipped."""
+    on_behind: Callable[[str, float], None] = lambda name, seconds: None
+    """Receives the name of a tick or a timer of which some calls were skipped, and the time that they cover."""
+    timing: Timing = nullcontext
 
 
 class Draft:
@@ -154,7 +156,7 @@ class Draft:
             return
         timers = [replace(each, deadline=max(each.deadline, self.time)) for each in self.room.timers]
         self.room = replace(self.room, timers=tuple(timers))
-        self.pace.on_behind(overdue.name)
+        self.pace.on_behind(overdue.name, self.time - overdue.deadline)
 
     def _call_or_report(
         self, time: float, name: str, player: Player | None, arguments: dict[str, Any], *positional: object

@@ -143,6 +143,8 @@ class Proposer:
         async with self._lock:
             await self._catch_up()
             room, answer = self._run(commands.Tick(), None, self._ticker)
+            with off_the_clock(self._host):
+                self.log.review(room)
             if room.revision == self._room.revision and room.time < self._time_entry_deadline():
                 self._reschedule()
                 return None
@@ -248,11 +250,12 @@ class Proposer:
             elapsed_s=lambda: trio.current_time() - began,
             batch_s=min(max(BATCH_SHARE * idle_s, BATCH_MIN_S), BATCH_MAX_S),
             on_behind=self.log.on_behind,
+            timing=self.log.timing_rules,
         )
         stall_s = STALL_S
         if ticker is not None:
             stall_s = max(stall_s, ticker.slack_s(self._room, self._host.time))
-        with off_the_clock(self._host, stall_s) as now:
+        with off_the_clock(self._host, stall_s) as now, self.log.timing_work():
             random = RoomRandom(self._host.epoch, next(self._draws), now)
             result = self._referee.run(self._room, command, sender, now, random, pace, ticker)
         self._served_at[sender] = trio.current_time()
@@ -262,16 +265,18 @@ class Proposer:
         self, room: RoomState, answer: Answer, moves: object, request: Request | None
     ) -> Proposal:
         room = _without_idle_offset(room)
-        encoded = self._encode(room, self._agreed)
         reply = answer.encode()
-        change = encode_change(self._room.revision, self._encoded, encoded, reply, moves)
+        with self.log.timing_work():
+            encoded = self._encode(room, self._agreed)
+            change = encode_change(self._room.revision, self._encoded, encoded, reply, moves)
         index = await self._append(change, request)
         # Only now, because a task that is canceled while it appends must leave the working state as it was.
         self._room = room
         self._encoded = encoded
         self._reschedule()
         if room.match:
-            self._schema.state.prepare(room)
+            with self.log.timing_work():
+                self._schema.state.prepare(room)
         return Proposal(index, sum(map(len, change)), reply)
 
     def _reschedule(self) -> None:

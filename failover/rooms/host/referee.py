@@ -72,7 +72,7 @@ class Referee:
         start = room
         if room.events or room.clock.is_stopped:  # the events belong to the previous change
             start = replace(room, events=(), clock=room.clock.as_of(time))
-        caller = GameCaller(self._schema, random, self._on_bug, self._live())
+        caller = GameCaller(self._schema, random, self._on_bug, self._live(), pace.timing)
         draft = Draft(self._schema, caller, start, room.clock.read(time), pace)
         draft.fire_timers()
         if ticker is not None:

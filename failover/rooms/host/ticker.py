@@ -10,6 +10,7 @@ import math
 from dataclasses import dataclass
 
 from failover.rooms.host.draft import Draft
+from failover.rooms.host.stalls import STALL_S
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.schema import Schema
 
@@ -98,12 +99,12 @@ class Ticker:
         overdue = int((draft.time - loop.deadline) / loop.dt)
         if overdue > CATCH_UP_MAX:
             loop.count += overdue - CATCH_UP_MAX
-            draft.pace.on_behind(loop.name)
+            draft.pace.on_behind(loop.name, (overdue - CATCH_UP_MAX) * loop.dt)
         loop.count += 1
         has_succeeded = draft.call_tick(loop.name, loop.dt)
         # Such a long call is taken off the clock, so the next tick would not appear to be overdue.
-        if draft.pace.elapsed_s() > loop.slack_s:
-            draft.pace.on_behind(loop.name)
+        if (elapsed_s := draft.pace.elapsed_s()) > max(loop.slack_s, STALL_S):
+            draft.pace.on_behind(loop.name, elapsed_s)
         if has_succeeded:
             loop.failures = 0
             loop.has_read_time = draft.has_read_time

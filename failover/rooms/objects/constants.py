@@ -66,6 +66,11 @@ class Constants:
         for key in self._original:
             self._original[key] = self._refresh(key)
 
+    def largest(self) -> Snapshot | None:
+        """Return the largest constant that has been in a state, and that every call therefore checks."""
+        used = [self._original[key] for key in list(self._used)]
+        return max(used, key=lambda each: len(each.parts), default=None)
+
     def _note_drawing(self) -> None:
         if not self._has_started:
             self._latest = self._original.copy()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import types
 from collections import Counter, defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
 from itertools import chain
@@ -75,18 +75,22 @@ class Snapshot:
         self._copies: list[Any] = []
         self._dicts: list[Any] = []
         self._key_orders: list[list[Any]] = []
+        self._values: dict[Callable[[Any], object], tuple[list[Any], list[object]]] = {}
+        """The rectangles and similar objects, and their items, by the function that reads those."""
         self._others: list[Part] = []
         self._walk()
 
     @property
     def can_change(self) -> bool:
         """Whether any of the objects is mutable."""
-        return bool(self._containers or self._others)
+        return bool(self._containers or self._values or self._others)
 
     @property
     def cost(self) -> int:
         """The relative time that `is_intact` takes."""
-        return len(self._containers) + 20 * len(self._others)
+        return len(self._containers) + 20 * (
+            len(self._others) + sum(len(each) for each, _ in self._values.values())
+        )
 
     @cached_property
     def media(self) -> set[Place]:
@@ -101,6 +105,8 @@ class Snapshot:
         """Return quickly whether nothing has changed. After False, only `changes` shows if anything has."""
         try:
             if self._containers != self._copies or list(map(list, self._dicts)) != self._key_orders:
+                return False
+            if any(list(map(read, values)) != items for read, (values, items) in self._values.items()):
                 return False
             return all(map(_is_intact, self._others))
         except Exception:  # a new value's `__eq__` can raise anything
@@ -146,7 +152,11 @@ class Snapshot:
             is_copied = self._copy_for_comparison(value, kind)  # first, in case another thread changes it now
             part = Part(value, kind, place, lasting_attributes(kind, value), _items(kind, value))
             self.parts.append(part)
-            if not is_copied:
+            if part.items and kind.codec and not (kind.codec.takes_objects or kind.dict_of or kind.slots):
+                values, items = self._values.setdefault(kind.codec.items, ([], []))
+                values.append(value)
+                items.append(part.items)
+            elif not is_copied:
                 self._others.append(part)
             if (space := self._limit - len(queue)) > 0:
                 placed, others = part.split(space)

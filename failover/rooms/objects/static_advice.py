@@ -12,6 +12,7 @@ from failover.rooms.objects.declarations import Static
 from failover.rooms.objects.notices import Notices
 from failover.rooms.objects.outside import label_of
 from failover.rooms.objects.paths import Step, Tree
+from failover.rooms.objects.snapshots import Snapshot
 from failover.rooms.objects.static_marks import Marked, StaticMarks
 from failover.rooms.objects.suggestions import Source, Suggester
 from failover.rooms.objects.variables import WholeState, prefix_of
@@ -83,13 +84,18 @@ class StaticAdvice:
             "must load all static parts again; change a copy, or declare the attribute with transient(...)"
         )
 
-    def largest_part(self, whole: WholeState) -> str:
-        """Name the attribute that takes the longest to encode, and the remedy."""
+    def largest_part(self, whole: WholeState, constant: Snapshot | None = None) -> str:
+        """Name the attribute that takes the longest to encode, or else the largest `constant`, and the remedy."""
         roots = [("state", whole.state), *whole.variables.items()]
         marked = self._marks.find([whole.state, whole.variables]) if self._catalog.statics else []
         static = Tree(self._catalog, _roots(marked))
         tree = Tree(self._catalog, roots, lambda step: id(step.value) not in static.steps)
         costs = _subtree_costs(tree)
+        if constant is not None and len(constant.parts) > max(_OBJECT_COST * len(tree.steps), len(static.steps)):
+            return (
+                f"the constant {self._catalog.name_of(constant.root)} has {len(constant.parts):,} objects, which "
+                "are checked twice each time; put a copy of it in the state, and mark that with static(...)"
+            )
         if len(static.steps) > _OBJECT_COST * len(tree.steps):
             return (
                 f"its static parts have {len(static.steps):,} objects, which are checked each time, and encoded "

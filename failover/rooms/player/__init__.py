@@ -17,5 +17,6 @@
     guest_url.py      the address for phones
     seat_requests.py  the phones that are waiting for an owner's approval
     link.py           connects these parts to the current member
+    figures.py        measures the tick rate and the traffic, for `failover try`
     kicking.py        removes another computer
 """

@@ -7,6 +7,7 @@ immutable values, and changes them only through its methods. The link itself own
 from __future__ import annotations
 
 import enum
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import NoReturn
 
@@ -71,6 +72,8 @@ class Link:
         self.invitation = RoomInvitation(schema.game, self.notifier)
         self.guest_url = GuestUrl(self.notifier)
         self.seat_requests = SeatRequests()
+        self.call_counts: Counter[str] = Counter()
+        """How often this player's hosts have called each method of the game."""
 
         self.name = name
         self._plays = plays

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from typing import Any
 
@@ -24,6 +25,8 @@ REASON_MAX = 500
 
 OnBug = Callable[[str, BaseException], None]
 """Receives the name of a method of the game, and the unexpected exception that it raised."""
+Timing = Callable[[str], AbstractContextManager[object]]
+"""Receives the name of a method of the game, and surrounds its call."""
 
 
 def log_bug(name: str, error: BaseException) -> None:
@@ -40,11 +43,17 @@ class GameCaller:
     """Makes the calls that one command causes. They share its random numbers and live values."""
 
     def __init__(
-        self, schema: Schema, random: RoomRandom, on_bug: OnBug, live: Mapping[bytes, bytes] | None = None
+        self,
+        schema: Schema,
+        random: RoomRandom,
+        on_bug: OnBug,
+        live: Mapping[bytes, bytes] | None = None,
+        timing: Timing = nullcontext,
     ) -> None:
         self._schema = schema
         self._random = random
         self._on_bug = on_bug
+        self._timing = timing
         self._live = live or {}
         self.has_read_time = False
         """Whether the latest call that returned has used `ctx.time`."""
@@ -69,7 +78,7 @@ class GameCaller:
         ctx = CallContext(schema, room, time, self._random, player, self._live)
 
         def invoke(*args: object) -> Any:
-            with using_clock(lambda: ctx.time):
+            with using_clock(lambda: ctx.time), self._timing(name):
                 return getattr(schema.game, name)(*args, **arguments)
 
         def run(state: Any) -> tuple[RoomState, Plain | None]:

@@ -220,7 +220,8 @@ class ObjectStore:
     def largest_part(self, room: RoomState) -> str:
         """Name the part of the state that takes the longest to encode, and the remedy. Raises Mismatch."""
         working = self._working.get(id(room.game))
-        return self._advice.largest_part(working.whole if working else self.load_whole(room))
+        whole = working.whole if working else self.load_whole(room)
+        return self._advice.largest_part(whole, self._constants.largest())
 
     def _check_static(self, whole: WholeState, written: Written) -> None:
         """Raise Mismatch for a reference out of a static part. A running match only warns, and is slower."""

@@ -48,7 +48,7 @@ async def open_room_member(
 async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) -> None:
     """Host a room under the protocol that its members have agreed on."""
     runtime = options.runtime
-    log = LoopLog(options.schema, runtime.on_bug, partial(runtime.log_problem, logging.WARNING))
+    log = LoopLog(options.schema, runtime.on_bug, partial(runtime.log_problem, logging.WARNING), link.call_counts)
     live = partial(link.live.latest, host.id)
     proposer = Proposer(options.schema, host, log, live, is_resuming=link.publisher.latest is None)
     runner: CommandRunner = proposer

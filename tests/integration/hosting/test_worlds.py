@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from failover import NotAdmitted, UsageError, WrongVersion
-from failover.rooms import adapter, room_clock, saved_rooms, stored, transient
+from failover.rooms import adapter, room_clock, saved_rooms, static, stored, transient
 from tests.integration.hosting.support.programs import GAME_ID, host_among
 from tests.unit.rooms.support.games import Diary
 from tests.unit.rooms.support.graphs import module_of
@@ -45,6 +45,35 @@ async def test_the_next_host_continues_the_objects_the_counters_and_the_clock(ar
     assert 10 <= model.Bullet().fired_at - first.fired_at < 13
 
 
+async def test_a_change_inside_a_static_part_reaches_the_next_host(arena, model):
+    ada, ben = await arena.gather(2, state_types=[model, static(dict, "map")])
+    world = {"map": [[model.Bullet()]], "frame": 0}
+    world["target"] = world["map"][0][0]
+    world["target"].world = world
+    with pytest.raises(UsageError, match=r"map\[0\]\[0\]\.world refers back"):
+        ada.save(world)
+    del world["target"].world
+    await ada.save(world)
+    world["target"].fired_at = 5
+    await ada.save(world)
+    await ada.save(world | {"frame": 1})
+    await ada.laptop.close()
+    loaded = (await host_among(ben)).world
+    assert loaded["target"] is loaded["map"][0][0]
+    assert (loaded["target"].fired_at, loaded["frame"]) == (5, 1)
+
+
+async def test_a_static_part_that_cannot_be_loaded_fails_every_save(arena, model):
+    broken = adapter(model.Bullet, dump=lambda bullet: 0, load=lambda number: 1 / number)
+    (ada,) = await arena.gather(1, state_types=[broken, static(dict, "map")])
+    world = {"map": []}
+    await ada.save(world)
+    world["map"].append(model.Bullet())
+    for _ in range(2):
+        with pytest.raises(UsageError, match="cannot be loaded"):
+            ada.save(world)
+
+
 async def test_a_changed_constant_is_refused_because_only_its_name_is_saved(arena, model):
     (ada,) = await arena.gather(1, state_types=[model])
     model.TEMPLATE.fired_at = 1
@@ -79,9 +108,10 @@ async def test_saves_that_slow_the_game_cause_one_warning(arena, model, caplog):
     (ada,) = await arena.gather(1, state_types=[entry])
     for pause_s, warnings in [(0.03, 0), (0.001, 1), (0.001, 1)]:
         for _ in range(110):
-            await ada.save(model.Bullet())
+            await ada.save({"map": [model.Bullet()]})
             await trio.sleep(pause_s)
         assert caplog.text.count("each save takes 20 ms") == warnings
+    assert 'add static(dict, "map") to state_types' in caplog.text
 
 
 async def test_a_world_in_a_global_causes_no_warning(arena, model, caplog):

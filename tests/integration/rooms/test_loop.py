@@ -7,7 +7,20 @@ import pytest
 import trio
 
 from failover import Member, NetSettings, Settings
-from failover.rooms import EventsMissed, Game, GameEvent, RulesFailed, Split, saved_rooms, tick, timer
+from failover.rooms import (
+    EventsMissed,
+    Game,
+    GameEvent,
+    RulesFailed,
+    Split,
+    adapter,
+    move,
+    saved_rooms,
+    static,
+    tick,
+    timer,
+)
+from failover.rooms.host import loop_times
 from failover.rooms.host.timekeeper import IN_FLIGHT_MAX
 from failover.testing import simulate
 from tests.unit.rooms.support.loops import Idle, Runner, Track
@@ -129,7 +142,75 @@ async def test_a_slow_loop_serves_moves_and_warns_once(party, caplog, base):
         sent_at = len(calls)
         assert await ada.room.send(game.count) - sent_at <= 2
     (warning,) = caplog.messages
-    assert f"skipped some calls of Slow.{name}" in warning
+    assert f"skipped some calls of Slow.{name}: Slow.{name} takes 25 ms" in warning
+
+
+async def test_the_warning_names_the_largest_attribute_of_a_slow_state(party, caplog):
+    class Tile:
+        pass
+
+    class Level(Runner):
+        state_types = (adapter(Tile, dump=lambda tile: compute_for(0.001), load=lambda _: Tile()),)
+
+        def setup(self, ctx):
+            track = Track()
+            track.tiles = [Tile() for _ in range(30)]
+            return track
+
+    await party.match(Level, ["Ada"])
+    await trio.sleep(5)
+    (warning,) = caplog.messages
+    assert "takes 30 ms each time; state.tiles makes up" in warning
+    assert 'Track, "tiles") to state_types' in warning
+
+
+async def test_the_warning_distinguishes_a_busy_computer_a_busy_thread_and_a_slow_move(party, caplog, monkeypatch):
+    class Thinker(Runner):
+        @move
+        def think(self, track, ctx):
+            compute_for(0.2)
+
+    async def stall(times):
+        for _ in range(times):
+            compute_for(0.2)
+            await trio.sleep(0.01)
+        await trio.sleep(3)
+
+    monkeypatch.setattr(loop_times, "_time_of_other_threads", lambda: 0.0)
+    (ada,) = await party.match(Thinker, ["Ada"])
+    await trio.sleep(2)
+    await stall(1)
+    assert not caplog.messages
+    await stall(10)
+    for _ in range(10):
+        await ada.room.send(Thinker.think)
+    await trio.sleep(3)
+    monkeypatch.setattr(loop_times, "_time_of_other_threads", trio.current_time)
+    await stall(10)
+    computer, rules, thread = caplog.messages
+    assert "this computer is too busy" in computer
+    assert "Thinker.think takes 200 ms" in rules
+    assert "the game's own thread" in thread
+
+
+async def test_a_static_level_keeps_its_changes_through_a_migration(party):
+    class Quarry(Runner):
+        state_types = (static(Track, "alarms"),)
+
+        @move
+        def dig(self, track, ctx):
+            track.alarms.append(1.0)
+
+    ada, ben, cyn = await party.match(Quarry)
+    await cyn.room.send(Quarry.dig)
+    await ben.until(lambda room: room.view.alarms)
+    before = ben.room.view
+    await ada.crash()
+    await frames(ben, 3)
+    assert ben.room.view.ticks > before.ticks + 60 and ben.room.view.alarms is before.alarms
+    await cyn.room.send(Quarry.dig)
+    await ben.until(lambda room: room.view.alarms == [1.0, 1.0])
+    assert before.alarms == [1.0]
 
 
 async def test_a_long_tick_that_fits_its_period_keeps_its_rate(party):

@@ -104,6 +104,15 @@ def start(tmp_path):
             each.process.kill()
 
 
+def test_a_game_loop_shows_its_rate_its_size_and_its_traffic(start):
+    loop = "@tick(20)\n    def update(self, state, ctx, dt):\n        state[1:] = [state[1] + 1] + [0] * 3000\n"
+    game = start(GAME.replace(", move", ", move, tick").replace("@move", f"{loop}    @move"), "game.py")
+    figures = r"hosts: [1-9][\d.]* of 20 ticks/s, state 3 kB, upload (?!0\.00)[\d.]+ Mbit/s"
+    game.expect(figures)
+    game.type("i")
+    game.expect(figures)
+
+
 def test_a_game_survives_a_kill_and_an_edit_and_leaves_nothing_behind(start, tmp_path, rooms_folder, observer):
     game = start(GAME, "game.py", "NAME", "--players", "NAMES")
     game.expect(

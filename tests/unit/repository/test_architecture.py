@@ -87,6 +87,7 @@ PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # `ctx.random` inherits the methods of `random.Random`, but draws its numbers from `DeterministicRandom`.
 # A game's own `Random` is only stored, and the limit on loading a state concerns real processor time.
 # A simulated room has no thread of its own, so the waits between real threads use real time.
+# The warning about a slow loop compares real processor times.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -102,6 +103,7 @@ KNOW_THE_WORLD = {
         "rooms/game",
         "rooms/threads/catch_up",
         "rooms/threads/worker",
+        "rooms/host/loop_times",
         "rooms/objects/clocks",
         "rooms/objects/deadline",
         "rooms/objects/foreign",

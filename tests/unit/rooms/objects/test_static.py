@@ -212,6 +212,7 @@ def test_every_kind_of_change_reaches_the_views_and_the_next_host(model, game, c
         assert table.graph_of(before) == unchanged != table.graph_of(expected), change
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(
     st.sets(st.sampled_from(["World.map", "Map.rows", "Map.chest", "Unit.tile", "World.kept"]), min_size=1),
@@ -447,6 +448,14 @@ def test_the_advice_names_the_largest_attribute(model, code, path, entry):
     table.run(f"tiles = [[Tile() for _ in range(20)] for _ in range(20)]; {code}")
     advice = table.schema.state.largest_part(table.room)
     assert advice.startswith(f"{path} makes up 9") and f"add {entry} to state_types" in advice
+
+
+def test_a_level_in_a_constant_is_named_and_cannot_change(model):
+    model.GRASS.areas = [pygame.Rect(0, 0, 1, 1) for _ in range(500)]
+    table = Table(game_of(model, *entries_for(model), static(model.World, "map")))
+    table.step()
+    assert "the constant model.GRASS has 502 objects" in table.schema.state.largest_part(table.room)
+    assert "has changed" in table.run("GRASS.areas[-1].x = 1")
 
 
 def test_the_advice_also_covers_a_game_without_state_types():
