@@ -7,7 +7,7 @@ any time. Outgoing datagrams go to the `transmit` callback, and incoming message
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from types import MappingProxyType
 
 from failover.encoding.codec import Codec
@@ -427,13 +427,27 @@ class Peers:
         message_log.sent(member, message)
         self.send_encoded(member, self._context.codec.encode(message), now, is_one_way)
 
-    def send_encoded(self, member: MemberId, encoded: bytes, now: float, is_one_way: bool = False) -> None:
-        """Send an already encoded message, so that one encoding can be reused for several members."""
+    def send_encoded(
+        self, member: MemberId, encoded: bytes, now: float, is_one_way: bool = False, label: Hashable = None
+    ) -> None:
+        """Send an already encoded message, so that one encoding can be reused for several members.
+
+        If the message needs several datagrams, `held_labels` lists its `label` until it has arrived or is dropped.
+        """
         peer = self._members.get(member)
         if peer is None:
             self.counters["send: not a member"] += 1
             return
-        peer.send_encoded(encoded, now, is_one_way)
+        peer.send_encoded(encoded, now, is_one_way, label)
+
+    def held_labels(self) -> dict[MemberId, set[Hashable]]:
+        """Return the labels of the messages that are still being delivered, for each member with a transfer."""
+        return {member: peer.sender.held_labels() for member, peer in self._members.items() if peer.sender.active}
+
+    def cancel_labeled(self, member: MemberId, now: float) -> None:
+        """Stop delivering the messages that `held_labels` lists for a member."""
+        if (peer := self._members.get(member)) is not None:
+            peer.cancel_labeled(now)
 
     def send_snapshot(self, member: MemberId, header: object, source: SnapshotSource, now: float) -> None:
         """Start sending a snapshot to a member.

@@ -36,6 +36,7 @@ class ApplyProgress:
         self._replay_s = 0.0
         """How long the entries since the last snapshot took to apply, and would therefore take to replay."""
         self._is_replay_slow = False
+        self._is_requested = False
         self._snapshot_began_at = -math.inf
         self._snapshot_durations_s: tuple[float, ...] = ()
         """How long the last two snapshots took. The shorter one counts, because a pause can inflate the other."""
@@ -67,6 +68,11 @@ class ApplyProgress:
             snapshot_s = min(self._snapshot_durations_s, default=0.0)
             is_rested = now >= self._snapshot_began_at + SNAPSHOT_SPACING * snapshot_s
             self._is_replay_slow = is_rested and self._replay_s >= snapshot_s
+        self._update()
+
+    def request_snapshot(self) -> None:
+        """Make a snapshot due as soon as there is a new entry to cover, unless one is being taken."""
+        self._is_requested = not self._is_taking_snapshot
         self._update()
 
     def begin_snapshot(self, durable_index: LogIndex, now: float) -> bool:
@@ -115,9 +121,10 @@ class ApplyProgress:
 
     def _restart_counting(self) -> None:
         self._bytes_since_snapshot, self._replay_s, self._is_replay_slow = 0, 0.0, False
+        self._is_requested = False
         self._update()
 
     def _update(self) -> None:
         count, timing = self.applied_index - self._log.snapshot_index, self._timing
         is_costly = self._is_replay_slow or self._bytes_since_snapshot >= timing.snapshot_bytes
-        self.wants_snapshot = count >= timing.snapshot_entries or (count > 0 and is_costly)
+        self.wants_snapshot = count >= timing.snapshot_entries or (count > 0 and (is_costly or self._is_requested))

@@ -53,7 +53,7 @@ from failover.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
-from failover.raft.status import CoreStatus, CoreView, Role
+from failover.raft.status import CoreStatus, CoreView, FollowerStatus, HeldAppends, Role
 from failover.raft.survivor import Survivor
 from failover.raft.timing import Timing
 
@@ -210,6 +210,10 @@ class Core:
             else None,
         )
 
+    def followers(self, now: float) -> dict[MemberId, FollowerStatus]:
+        """Return the progress of the other members, or nothing if this member is not the leader."""
+        return self._leader_role.replication.followers(now) if self._leader_role is not None else {}
+
     # --- messages and time ---
 
     def receive(self, sender: MemberId, message: Message, now: float) -> None:
@@ -261,12 +265,15 @@ class Core:
             self._on_release(ReleaseNotice(self._state.term, crashed=True), now)
         return is_known or is_leader
 
-    def tick(self, now: float) -> None:
-        """Run the timers that have expired. Early and repeated calls are harmless."""
+    def tick(self, now: float, held: HeldAppends | None = None) -> None:
+        """Run the timers that have expired. Early and repeated calls are harmless.
+
+        The appends in `held` are not retransmitted, because the transport repairs their losses itself.
+        """
         self._check_lease(now)
         if self._leader_role is None:
             self._candidate_role.tick(now)
-        elif not self._leader_role.tick(now):
+        elif not self._leader_role.tick(now, held or {}):
             self._step_down(now)
 
     # --- commands ---
@@ -314,6 +321,11 @@ class Core:
         return self._leader_role.change_membership(
             frozenset(voters), frozenset(learners), command, now, frozenset(new_witnesses)
         )
+
+    def skip_ahead(self, member: MemberId) -> None:
+        """Take a snapshot, and send it to a follower in place of the entries that the follower still lacks."""
+        if self._leader_role is not None:
+            self._leader_role.replication.request_skip(member)
 
     def reserve_lease(self, now: float) -> float:
         """Return a time before which no other host can start, or -inf if this member is not the host.
@@ -531,6 +543,8 @@ class Core:
             catch_up_indexes = self._leader_role.replication.catch_up_indexes(meta.last_index, now)
         if (upto := self._state.apply_progress.on_snapshot_stored(meta, now, catch_up_indexes)) is not None:
             self._state.disk_progress.compact_to(upto)
+        if meta is not None and self._leader_role is not None:
+            self._leader_role.replication.begin_skips(now)
 
     def on_snapshot_installed(self, now: float, *, succeeded: bool = True) -> None:
         """Record whether the `Effects.install_snapshot` action succeeded.
@@ -774,7 +788,7 @@ class Core:
         state.leader = state.me
         state.policy.promise_length.on_leader_known(now)
         self._leader_role = LeaderRole(state, now)
-        self._leader_role.tick(now)
+        self._leader_role.tick(now, {})
 
     def _step_down(self, now: float, reason: StopReason = StopReason.LEASE_LOST) -> None:
         self._leave_role(reason, now)

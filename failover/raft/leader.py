@@ -42,6 +42,7 @@ from failover.raft.policy.leader_policy import LeaderPolicy
 from failover.raft.progress import Progress
 from failover.raft.reads import PendingReads
 from failover.raft.replication import Replication
+from failover.raft.status import HeldAppends
 from failover.raft.timing import LEASE_FRACTION
 
 ABSENT_LEARNER_INTERVAL_S = 0.25
@@ -181,12 +182,12 @@ class LeaderRole:
             due = min(due, transfer.expires_at, transfer.release_at, transfer.to_any_at, transfer.retransmit_at)
         return min(due, self._next_round) if sends_heartbeats else due
 
-    def tick(self, now: float) -> bool:
+    def tick(self, now: float, held: HeldAppends) -> bool:
         """Send the heartbeats and retransmissions that are due."""
         state, progress = self._state, self.replication.progress
         if self.policy.check_stalled(state.commit_index, now):
             return False
-        self.replication.tick(now)
+        self.replication.tick(now, held)
         self._consider_transfer(now)
         if self.has_released:
             # Send no heartbeats. Each one would stop its receiver from voting, which would delay the election of

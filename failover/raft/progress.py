@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
+from collections.abc import Callable
 from enum import Enum
 
 from failover.ids import LogIndex, Term, mutable
@@ -76,12 +77,18 @@ class Sent:
 
     The response could belong to either copy (Karn's algorithm).
     """
+    is_held: bool = False
+    """Whether the transport was still delivering the append at the latest timeout."""
+    was_held: bool = False
+    """The same for the timeout before that. The follower needs some time to store the append and respond."""
+    is_overdue: bool = False
+    """Whether `take_overdue` has returned the append."""
 
 
 class Progress:
     """The leader's record of one follower: its replication progress, flow control and health."""
 
-    def __init__(self, timing: Timing, last_index: LogIndex) -> None:
+    def __init__(self, timing: Timing, last_index: LogIndex) -> None:  # noqa: PLR0915  # one for each field
         self._timing = timing
         self.match_index = LogIndex(0)
         self.next_index = LogIndex(last_index + 1)
@@ -131,6 +138,8 @@ class Progress:
         self._in_flight: deque[Sent] = deque()
         self._in_flight_bytes = 0
         self._probe_in_flight = False
+        self._large_probe: Sent | None = None
+        """The probe in flight, if the network layer delivers it in chunks."""
         self._waiting_since = math.inf
         """When the leader began to wait for the oldest unanswered append.
 
@@ -145,7 +154,7 @@ class Progress:
 
         These are lower bounds: the snapshot that is actually sent may be newer.
         """
-        self._has_snapshot_arrived = False
+        self.has_snapshot_arrived = False
         self.should_have_snapshot = False
         """True if the snapshot has reached the follower, and the leader has sent a probe since then.
 
@@ -158,6 +167,10 @@ class Progress:
         `_held_index` is the last log index in the newest snapshot that the witness has stored. Neither field is
         used for other followers.
         """
+        self.wants_skip = False
+        """Whether the follower is to be sent the next snapshot, although the log still has its entries."""
+        self.skip_index = LogIndex(0)
+        """The last index of that snapshot while it is being sent, and otherwise 0."""
         self._snapshot_due = -math.inf
         self._snapshot_backoff_s = 0.0
         self._lag_max = 0
@@ -233,10 +246,14 @@ class Progress:
         if self.retransmit_at == math.inf:
             self.retransmit_at = now + self._timeout_s()
         self.commit_sent = max(self.commit_sent, message.commit_index)
+        sent = Sent(message.last_index, total_size(message.entries), now)
         if self.sending is PROBE:
             self._probe_in_flight = True
-            return
-        sent = Sent(message.last_index, total_size(message.entries), now)
+            self._large_probe = sent if sent.size > FAST_RETRANSMIT_BYTES_MAX else None
+        else:
+            self._add_to_window(sent)
+
+    def _add_to_window(self, sent: Sent) -> None:
         self._in_flight.append(sent)
         self._in_flight_bytes += sent.size
         self.next_index = LogIndex(sent.last_index + 1)
@@ -256,8 +273,15 @@ class Progress:
             if self._waiting_since < math.inf:
                 self._append_round_trip.add(max(0.0, now - self._waiting_since))
             self._snapshot_backoff_s = 0.0
+            probe = self._large_probe if self.next_index <= index + 1 else None
             self._enter(REPLICATE)
             self.next_index = LogIndex(index + 1)
+            if probe is not None and probe.last_index > index:
+                # The response belongs to an earlier append, and the probe is still delivering the next entries.
+                probe.is_retransmitted = True
+                self._add_to_window(probe)
+                self._waiting_since = now
+                self.retransmit_at = now + self._timeout_s()
         return has_advanced
 
     def _acknowledge(self, index: LogIndex, now: float) -> None:
@@ -324,6 +348,37 @@ class Progress:
             repaired_at = min(now + timeout_s, missing.at + REPAIR_TIMEOUTS * timeout_s)
             self.retransmit_at = max(self.retransmit_at, repaired_at)
 
+    def wait_for_transport(self, is_held: Callable[[LogIndex], bool], now: float) -> bool:
+        """Restart the expired timer and return True if the transport holds an append, or has only just let it go.
+
+        On a slow link, an append can be queued for longer than any timeout. A second copy would queue behind it,
+        and make the following appends time out as well. `is_held` is given the last index of each append.
+        """
+        pending = self._in_flight if self._large_probe is None else (self._large_probe,)
+        for sent in pending:
+            sent.was_held = sent.is_held
+            sent.is_held = is_held(sent.last_index)
+        if not pending or not (pending[0].was_held or any(sent.is_held for sent in pending)):
+            return False
+        self.retransmit_at = now + self._timeout_s() / 2
+        return True
+
+    def take_overdue(self) -> list[tuple[LogIndex, LogIndex]]:
+        """Return the previous and the last index of each append before those that the transport holds.
+
+        These appends may be lost. Each is returned only once, because the cause can also be a slow disk.
+        """
+        overdue = []
+        after = self.match_index
+        for sent in self._in_flight:
+            if sent.is_held or sent.was_held:
+                break
+            if not sent.is_overdue:
+                sent.is_overdue = True
+                overdue.append((after, sent.last_index))
+            after = sent.last_index
+        return overdue
+
     def on_timeout(self, base_index: LogIndex) -> None:
         """Treat the appends in flight as lost: probe from the last known match, and double the timeout.
 
@@ -363,11 +418,11 @@ class Progress:
         Such probes are needed because the follower's acknowledgement of the snapshot may get lost.
         """
         self.retransmit_at = now + RETRANSMIT_MAX_S
-        self.should_have_snapshot = self._has_snapshot_arrived
+        self.should_have_snapshot = self.has_snapshot_arrived
 
     def on_snapshot_arrived(self) -> None:
         """Record that the whole snapshot has reached the follower. The follower might not have stored it yet."""
-        self._has_snapshot_arrived = self.sending is SNAPSHOT
+        self.has_snapshot_arrived = self.sending is SNAPSHOT
 
     def on_snapshot_installed(self, lag: int) -> None:
         """Record that the follower has installed the snapshot, and is still `lag` entries behind the leader."""
@@ -438,9 +493,11 @@ class Progress:
 
     def _enter(self, sending: Sending) -> None:
         self.sending = sending
+        self.skip_index = LogIndex(0)
+        self._large_probe = None
         self._in_flight.clear()
         self._in_flight_bytes = 0
-        self._probe_in_flight = self._has_snapshot_arrived = self.should_have_snapshot = False
+        self._probe_in_flight = self.has_snapshot_arrived = self.should_have_snapshot = False
         self._waiting_since = self.retransmit_at = math.inf
 
     def _timeout_s(self) -> float:

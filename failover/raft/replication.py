@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Container, Hashable
 
 from failover.ids import LogIndex, MemberId
 from failover.raft.member_state import MemberState
 from failover.raft.membership import Membership
 from failover.raft.messages import AppendEntries, AppendResponse, CommitNotice, Entry
 from failover.raft.progress import PROBE, REPLICATE, SNAPSHOT, Progress
+from failover.raft.status import FollowerStatus, HeldAppends
 
 
 class Replication:
@@ -47,6 +49,18 @@ class Replication:
             return progress.match_index
         return self._state.disk_progress.durable_index if member == self._state.me else LogIndex(0)
 
+    def followers(self, now: float) -> dict[MemberId, FollowerStatus]:
+        """See `Core.followers`."""
+        log = self._state.log
+        committed = self._state.commit_index
+        found = {}
+        for member, progress in self.progress.items():
+            received = max(progress.match_index, progress.reported_index)
+            after = min(max(received, log.base_index), committed)
+            missing_bytes = log.size_between(after, committed)
+            found[member] = FollowerStatus(progress.match_index, received, missing_bytes, now - progress.heard_at)
+        return found
+
     # --- responses ---
 
     def on_response(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
@@ -57,8 +71,9 @@ class Replication:
             return
         log = self._state.log
         index = min(message.index, log.last_index)
-        if index < log.base_index and progress.predates_snapshot(index):
-            if index > progress.match_index:
+        if progress.predates_snapshot(index) and (index < log.base_index or progress.skip_index):
+            # While the snapshot is in transit, this is a late response to an append, and must not restart it.
+            if index > progress.match_index and progress.has_snapshot_arrived:
                 progress.end_snapshot(log.last_index)  # the snapshot that the follower installed is outdated
             return
         if progress.sending is SNAPSHOT:
@@ -119,6 +134,23 @@ class Replication:
         if progress.begin_snapshot(snapshot.last_index, snapshot.last_term, now):
             self._state.out.send_snapshot.append(member)
 
+    def request_skip(self, member: MemberId) -> None:
+        """See `Core.skip_ahead`."""
+        progress = self.progress.get(member)
+        if progress is not None and progress.sending is not SNAPSHOT and member not in self._witnesses:
+            progress.wants_skip = True
+            self._state.apply_progress.request_snapshot()
+
+    def begin_skips(self, now: float) -> None:
+        """Send the snapshot that has just been stored to the followers for which it was requested."""
+        index = self._state.log.snapshot_index
+        for member, progress in self.progress.items():
+            is_due = progress.wants_skip and progress.sending is not SNAPSHOT and progress.match_index < index
+            progress.wants_skip = False
+            if is_due:
+                self._begin_snapshot(member, progress, now)
+                progress.skip_index = index
+
     def _update_witness(self, witness: MemberId, progress: Progress, held_index: LogIndex, now: float) -> None:
         """Send the leader's latest snapshot to a witness, if the witness does not have it yet.
 
@@ -175,7 +207,7 @@ class Replication:
 
     # --- sending ---
 
-    def tick(self, now: float) -> None:
+    def tick(self, now: float, held: HeldAppends) -> None:
         """Handle retransmission timeouts, and send the commit index to followers that still lack it."""
         state, log = self._state, self._state.log
         for member, progress in self.progress.items():
@@ -183,11 +215,21 @@ class Replication:
                 continue
             if progress.sending is SNAPSHOT:
                 # Every log matches at index 0, so a probe there could not show whether the snapshot is installed.
-                state.send_now(member, self._append_after(max(log.base_index, LogIndex(1)), ()))
+                after = max(log.base_index, progress.skip_index, LogIndex(1))
+                state.send_now(member, self._append_after(after, ()))
                 progress.record_snapshot_probe(now)
             else:
-                progress.on_timeout(log.base_index)
+                self._on_timeout(member, progress, held.get(member, ()), now)
         self._send_due_notices(now)
+
+    def _on_timeout(self, member: MemberId, progress: Progress, held: Container[Hashable], now: float) -> None:
+        state = self._state
+        if not progress.wait_for_transport(lambda index: (state.term, index) in held, now):
+            progress.on_timeout(state.log.base_index)
+            return
+        for after, upto in progress.take_overdue():
+            if after >= state.log.base_index:
+                state.send_now(member, self._append_after(after, tuple(state.log.between(after, upto))))
 
     def _send_due_notices(self, now: float) -> None:
         state = self._state

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Hashable, Mapping
 from enum import Enum
 from typing import NamedTuple
 
 from failover.ids import LogIndex, MemberId, Term, immutable
 from failover.raft.membership import Membership
+
+HeldAppends = Mapping[MemberId, Container[Hashable]]
+"""For each member, `(term, last_index)` of each append that the transport is still delivering."""
 
 
 class Role(Enum):
@@ -72,6 +75,19 @@ class CoreView(NamedTuple):
         A member that is being removed is therefore included for as long as its vote might be needed.
         """
         return frozenset().union(*(each.members for each in self.memberships))
+
+
+@immutable
+class FollowerStatus:
+    """How far a follower has come, as far as its leader knows."""
+
+    stored_index: LogIndex
+    received_index: LogIndex
+    """The end of the follower's log at its latest response. Entries after `stored_index` wait for its disk."""
+    missing_bytes: int
+    """The size of the committed entries after `received_index` that are still in the leader's log."""
+    silent_s: float
+    """The time since the follower's latest response."""
 
 
 @immutable

@@ -6,6 +6,7 @@ This module sends messages to the peer, and passes each frame that the peer send
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Hashable
 from functools import partial
 
 from failover.encoding.codec import UnknownKind
@@ -40,6 +41,8 @@ ADDRESS_REPORTS_PER_S, ADDRESS_REPORTS_BURST = 1 / 30, 4.0
 This member advertises each newly reported address to all its peers, and they all probe it. Without the limit, one
 peer could therefore cause a flood of probes.
 """
+OUTAGE_S = 0.15
+"""A reply that takes longer than this may mark the end of an outage."""
 INFINITE = float("inf")
 
 # These roles are compared for every datagram. They have aliases because `PeerRole.MEMBER` is a slow lookup in
@@ -170,7 +173,7 @@ class Peer:
             self._probe_at = now + self._probe_every_s
             self._wake_at(self._probe_at)
 
-    def send_encoded(self, encoded: bytes, now: float, is_one_way: bool) -> None:
+    def send_encoded(self, encoded: bytes, now: float, is_one_way: bool, label: Hashable = None) -> None:
         """Send an encoded message. A message that does not fit in one datagram is sent in chunks.
 
         If there is no channel to the peer yet, this starts a handshake. A message that fits in one datagram is
@@ -188,10 +191,15 @@ class Peer:
                 self._enqueue(encoded)
                 self.initiator.start(now)
         elif len(encoded) <= BATCH_SIZE_MAX:
-            self.sender.send_batch(encoded, now)
+            self.sender.send_batch(encoded, now, label)
             self._wake_at(self.sender.deadline)
         else:
             raise ValueError(f"a message must be at most {BATCH_SIZE_MAX} bytes, got {len(encoded)} bytes")
+
+    def cancel_labeled(self, now: float) -> None:
+        """Abort the large messages that have a label."""
+        self.sender.cancel_labeled(now)
+        self._wake_at(self.sender.deadline)
 
     def _enqueue(self, encoded: bytes) -> None:
         if len(encoded) > frames.MESSAGE_SIZE_MAX or len(self._queue) == QUEUE_MAX:
@@ -268,6 +276,9 @@ class Peer:
         except MalformedBytes as error:
             self.context.counters[str(error)] += 1
             return
+        if now - self._unanswered_since > OUTAGE_S:
+            self.sender.on_outage_ended(now)
+            self._wake_at(self.sender.deadline)
         self.last_received_at = now
         self._unanswered_since = self._probe_at = INFINITE
         self._probe_every_s = self.context.timings.probe_s

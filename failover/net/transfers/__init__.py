@@ -31,7 +31,7 @@ queues short, so that heartbeats and game traffic are not delayed. Batches take 
 
 Failure. Either side can abort a transfer with END. Each side also gives up if the other does not respond for 2 s
 (batch) or 15 s (snapshot). Delivery is therefore not guaranteed. Raft sends the content again if it is still
-needed.
+needed, but never while the sender still holds it.
 
 protocol.py      size limits, timeouts, and the interfaces for reading and writing snapshots
 sender.py        the sending side; congestion.py has the RTT estimator, the congestion window and the pacer

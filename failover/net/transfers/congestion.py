@@ -62,6 +62,13 @@ HEAVY_LOSS = 0.1
 """The loss rate above which the congestion window shrinks, in proportion to the loss."""
 LOSS_SAMPLE_MIN = 24
 """The fewest chunks from which a loss rate is computed."""
+QUEUE_LONG_S = 0.05
+OVERFLOW_S = 2.0
+"""Heavy loss behind a long queue means that a router's buffer is overflowing, and is dropping heartbeats too.
+
+On a slow upload, even the smallest windows of several peers can cause that. Only half of the window is then used,
+until the queue has been short for this long.
+"""
 STARTUP_SAMPLES = 4
 """Slow start ends after this many consecutive RTT samples show queuing delay."""
 GROWTH = 1 / 8
@@ -132,6 +139,7 @@ class CongestionController:
         "_drain_until",
         "_is_full",
         "_lost",
+        "_overflow_until",
         "_queued_samples",
         "_round_ends",
         "_standing_s",
@@ -152,6 +160,7 @@ class CongestionController:
         self._base_before_s = self._base_now_s = math.inf
         self._base_until = -math.inf
         self._drain_until = -math.inf
+        self._overflow_until = -math.inf
         self._round_ends = -math.inf
         self._standing_s = math.inf
         self._queued_samples = 0
@@ -175,6 +184,8 @@ class CongestionController:
         Large messages get a higher limit than snapshots, because the game is waiting for them.
         """
         window = max(self.window * DRAIN, WINDOW_MIN) if now < self._drain_until else self.window
+        if now < self._overflow_until:
+            return window / 2
         return window if is_snapshot else max(2 * window, BATCH_WINDOW_MIN)
 
     # Reacting to ACKs, losses and other events that `Sender` reports.
@@ -239,7 +250,11 @@ class CongestionController:
             self._drain(now)
 
     def _end_round(self, now: float) -> None:
-        if self._shrink_on_heavy_loss():
+        has_heavy_loss = self._shrink_on_heavy_loss()
+        has_long_queue = self.base_s + QUEUE_LONG_S < self._standing_s < math.inf
+        if has_long_queue and (has_heavy_loss or now < self._overflow_until):
+            self._overflow_until = now + OVERFLOW_S
+        if has_heavy_loss:
             self.in_slow_start = False
         elif self._standing_s < math.inf and not self.in_slow_start:
             self._adjust_window()
@@ -263,7 +278,9 @@ class CongestionController:
     def _adjust_window(self) -> None:
         base_s = self.base_s + QUEUE_IGNORED_S
         if self._standing_s > base_s:
-            wanted = self.window * base_s / self._standing_s + QUEUE_SHARE * math.sqrt(self.window / base_s)
+            wanted = self.window * base_s / self._standing_s + QUEUE_SHARE * math.sqrt(
+                self.window / self._standing_s
+            )
         else:
             wanted = self.window * (1 + GROWTH / STEP)
         if wanted < self.window or self._is_full:

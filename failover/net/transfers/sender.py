@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from itertools import islice
 
 from failover.net import frames
@@ -55,6 +55,7 @@ class Outgoing:
         "count",
         "in_flight",
         "is_snapshot",
+        "label",
         "lost",
         "next_new",
         "open_at",
@@ -68,6 +69,7 @@ class Outgoing:
     ) -> None:
         self.transfer = transfer
         self.is_snapshot = is_snapshot
+        self.label: Hashable = None
         self.opening = (
             frames.open_snapshot(transfer, source.size, source.digest, header)
             if is_snapshot
@@ -174,13 +176,21 @@ class Sender:
         self.controller = CongestionController()
         self._counters = counters
         self._active: dict[int, Outgoing] = {}
-        self._waiting: deque[bytes] = deque()
+        self._waiting: deque[tuple[bytes, Hashable]] = deque()
         self._waiting_bytes = 0
         self._next_transfer = 1
         self._in_flight = 0
         self._rto_at = INFINITE
         self._pace_at = INFINITE
         self._timeouts = 0
+        self._probes_due = 0
+        """How many lost chunks may be resent after a timeout even if the window is full."""
+        self._backoff = 0
+        """How often the timeout has doubled since an ACK last confirmed or corrected the RTT.
+
+        A late ACK for a resent chunk must not reset this (RFC 6298, §5). On a link that has slowed down, every
+        chunk would be resent before its ACK could arrive, so the new RTT would never be measured.
+        """
         self._received_at = -INFINITE
 
     @property
@@ -207,13 +217,28 @@ class Sender:
         """The number of transfers in progress."""
         return len(self._active)
 
-    def send_batch(self, body: bytes, now: float) -> None:
+    def held_labels(self) -> set[Hashable]:
+        """Return the labels of the large messages that are queued, or not yet fully acknowledged."""
+        labels = {each.label for each in self._active.values()}
+        labels.update(label for _, label in self._waiting)
+        return labels - {None}
+
+    def cancel_labeled(self, now: float) -> None:
+        """Abort the large messages that have a label."""
+        self._waiting = deque((body, label) for body, label in self._waiting if label is None)
+        self._waiting_bytes = sum(len(body) for body, _ in self._waiting)
+        for outgoing in list(self._active.values()):
+            if outgoing.label is not None:
+                self._give_up(outgoing, now)
+        self.send_more(now)
+
+    def send_batch(self, body: bytes, now: float, label: Hashable = None) -> None:
         """Queue a large encoded message to be sent in chunks. If the queue is full, drop and count the message."""
         over = self._waiting_bytes + len(body) > BATCHES_WAITING_BYTES_MAX
         if over or len(self._waiting) >= BATCHES_WAITING_MAX:
             self._counters["transfer: queue full"] += 1
             return
-        self._waiting.append(body)
+        self._waiting.append((body, label))
         self._waiting_bytes += len(body)
         self.send_more(now)
 
@@ -228,6 +253,11 @@ class Sender:
             self._forget(each)
         self._start(source, header, True, now)
         self.send_more(now)
+
+    def on_outage_ended(self, now: float) -> None:
+        """Probe soon, instead of waiting for a timeout that has grown while the peer was unreachable."""
+        if self._timeouts:
+            self._rto_at = min(self._rto_at, now + ACK_DELAY_S)
 
     def on_accept(self, frame: frames.Accept, now: float) -> None:
         """Handle an ACCEPT frame by starting to send the snapshot chunks that the receiver lacks."""
@@ -285,7 +315,9 @@ class Sender:
         self._in_flight -= fresh
         sample_s = now - sample_from if sample_from > -INFINITE else None
         self.controller.on_ack(fresh, sample_s, in_flight, now)
-        self._rto_at = now + self.round_trip.timeout_s if self._in_flight else INFINITE
+        if sample_s is not None or now - newest_at < self.round_trip.timeout_s:
+            self._backoff = 0
+        self._rto_at = now + self._timeout_s() if self._in_flight else INFINITE
         for each in self._active.values():
             # A receiver delays each transfer's ACK separately, so another transfer's ACK can overtake it.
             self._find_lost(each, newest_at if each is outgoing else newest_at - ACK_DELAY_S)
@@ -319,9 +351,10 @@ class Sender:
         """
         self._pace_at = INFINITE
         while self._waiting and self._may_start_batch():
-            body = self._waiting.popleft()
+            body, label = self._waiting.popleft()
             self._waiting_bytes -= len(body)
-            self._start(MemorySource(body), b"", False, now)
+            batch = self._start(MemorySource(body), b"", False, now)
+            batch.label = label
         credit = before = self.controller.pacing_credit(now)
         for outgoing in sorted(self._active.values(), key=_is_snapshot):
             credit = self._send_more_of(outgoing, credit, now)
@@ -344,7 +377,9 @@ class Sender:
             outgoing.open_at = now + min(later_s, RTO_MAX_S)
             self._emit(outgoing.opening, now)
         room = self.controller.in_flight_limit(now, is_snapshot=outgoing.is_snapshot)
-        while credit > 0 and self._in_flight < room:
+        if self._backoff > 1:
+            room = min(room, TAIL_LOSS_PROBES)  # the window and the pacer rely on an RTT that is out of date
+        while credit > 0 and (self._in_flight < room or (self._probes_due and outgoing.lost)):
             number = outgoing.next_chunk()
             if number is None:
                 break
@@ -353,6 +388,7 @@ class Sender:
             if not self._send_chunk(outgoing, number, now):
                 return credit
             credit -= 1
+            self._probes_due = max(0, self._probes_due - 1)
         if outgoing.awaits_final_ack and self._rto_at == INFINITE:
             self._rto_at = now + self._timeout_s()
         return credit
@@ -373,7 +409,7 @@ class Sender:
         return sent
 
     def _timeout_s(self) -> float:
-        return min(self.round_trip.timeout_s * (1 << self._timeouts), RTO_MAX_S)
+        return min(self.round_trip.timeout_s * (1 << self._backoff), RTO_MAX_S)
 
     def tick(self, now: float) -> None:
         """Abort transfers that have timed out, handle the retransmission timeout, and send more chunks."""
@@ -393,13 +429,18 @@ class Sender:
 
     def _on_retransmission_timeout(self) -> None:
         self._timeouts = min(self._timeouts + 1, 16)
+        self._backoff = min(self._backoff + 1, 16)
         self._rto_at = INFINITE
+        self._probes_due = TAIL_LOSS_PROBES
         all_of_it = self._timeouts >= TIMEOUTS_UNTIL_ALL_LOST
+        count = self._in_flight if all_of_it else TAIL_LOSS_PROBES
         for outgoing in self._active.values():
             if outgoing.awaits_final_ack:
                 outgoing.lost.append(outgoing.below)
                 continue
-            self._mark_lost(outgoing, list(islice(outgoing.in_flight, None if all_of_it else TAIL_LOSS_PROBES)))
+            missing = list(islice(outgoing.in_flight, count))
+            self._mark_lost(outgoing, missing)
+            count -= len(missing)
         if all_of_it:
             self.controller.on_timeout()
 
@@ -413,10 +454,11 @@ class Sender:
         self._waiting.clear()
         self._waiting_bytes = 0
 
-    def _start(self, source: SnapshotSource, header: bytes, is_snapshot: bool, now: float) -> None:
+    def _start(self, source: SnapshotSource, header: bytes, is_snapshot: bool, now: float) -> Outgoing:
         outgoing = Outgoing(self._next_transfer, source, header, is_snapshot, now)
         self._next_transfer += 1
         self._active[outgoing.transfer] = outgoing
+        return outgoing
 
     def _expires_at(self, outgoing: Outgoing) -> float:
         """Return when an outgoing transfer times out.

@@ -36,7 +36,7 @@ from failover.node.runtime.disk_writer import Done, Job, Writer
 from failover.node.runtime.surroundings import Clock
 from failover.raft.core import Core
 from failover.raft.effects import Effects, Write
-from failover.raft.messages import InstallSnapshot, Message
+from failover.raft.messages import AppendEntries, InstallSnapshot, Message
 from failover.raft.status import CoreView
 
 _T = TypeVar("_T")
@@ -318,7 +318,7 @@ class Engine:
         if peers.has_pending_input or peers.restarted or is_due:
             now = self._deliver()
             if is_due:
-                self._core.tick(now)
+                self._core.tick(now, peers.held_labels())
             self._flush(now)
         # The Raft core has nothing to do in this step. Any datagrams that arrived were only unreliable messages or
         # acknowledgments of chunks, which do not concern the core.
@@ -380,6 +380,8 @@ class Engine:
             if effects.stop_host is not None:
                 # Revoke the lease first, so that other threads stop acting as host before any message is sent.
                 self.lease = (None, -math.inf)
+            for member in effects.send_snapshot:
+                self._cancel_appends(member, now)
             self._send(effects.messages_now, now)
             has_more = self._write(effects.write, effects.messages_after_store, now)
             self._publish(now)
@@ -388,6 +390,12 @@ class Engine:
             deadline = None if has_more else effects.deadline
         self._core_deadline = deadline
         self.deadline = min(deadline, self._peers.deadline)
+
+    def _cancel_appends(self, member: MemberId, now: float) -> None:
+        """Clear the way for a snapshot. A witness is the only member that needs the entries as well."""
+        membership = self._core.log.membership
+        if membership is not None and member not in membership.witnesses:
+            self._peers.cancel_labeled(member, now)
 
     def _publish(self, now: float) -> None:
         core = self._core
@@ -430,7 +438,8 @@ class Engine:
             message_log.sent(to, message)
             if message is not previous:  # a message for several followers is encoded once
                 previous, encoded = message, WIRE.encode(message)
-            self._peers.send_encoded(to, encoded, now, type(message) in ONE_WAY_KINDS)
+            label = (message.term, message.last_index) if type(message) is AppendEntries else None
+            self._peers.send_encoded(to, encoded, now, type(message) in ONE_WAY_KINDS, label)
 
 
 def _drain(items: list[_T]) -> list[_T]:

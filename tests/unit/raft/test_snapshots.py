@@ -159,9 +159,17 @@ def test_a_follower_that_was_busy_with_an_older_snapshot_gets_the_new_one_afterw
     again.
     """
     leader = probe_behind(compacted_leader())
+    leader.core.on_snapshot_sent(C, leader.now, arrived=True)
     leader.get(C, AppendResponse(leader.core.term, True, LogIndex(leader.core.log.base_index - 1)))
     probe_behind(leader)
     assert leader.snapshots_sent == [C, C]
+
+
+def test_a_late_response_does_not_restart_a_snapshot_that_is_in_transit():
+    leader = probe_behind(compacted_leader())
+    leader.get(C, AppendResponse(leader.core.term, True, LogIndex(leader.core.log.base_index - 1)))
+    probe_behind(leader)
+    assert leader.snapshots_sent == [C]
 
 
 def test_a_failed_transfer_is_tried_again():

@@ -358,3 +358,26 @@ def test_a_stream_of_short_batches_is_repaired_while_it_flows():
         network.run(1 / 60)
     received = bob.received()
     assert [each.last_index for each in sent[:-20] if each not in received] == []
+
+
+def test_the_sender_measures_a_round_trip_that_has_grown_instead_of_resending_every_chunk():
+    network = Network()
+    alice, bob = pair(network)
+    for number in range(1, 61):
+        if number == 10:
+            network.delay_s = 0.04
+        alice.peers.send(bob.member, append(1, 3000, start=number), network.now)
+        network.run(0.1)
+    assert alice.peers.counters["transfer: chunks sent again"] < 20
+
+
+def test_a_batch_is_repaired_as_soon_as_an_outage_ends():
+    network = Network()
+    alice, bob = pair(network)
+    network.cut.add(bob.address)
+    alice.peers.send(bob.member, append(1, 3000), network.now)
+    network.run(0.9)
+    network.cut.clear()
+    bob.peers.send(alice.member, append(1, 10), network.now)
+    network.run(0.03)
+    assert append(1, 3000) in bob.received()
