@@ -51,10 +51,19 @@ class EventsMissed:
     """This player may have missed some `GameEvent`s at this point. The view is complete and up to date.
 
     This follows a return to a game that continued alone, a lost connection during which the room emitted more than
-    1,024 events or 256 kB, or a backlog of more than 4,096 events or 4 MB that the program has not polled.
+    1,024 events or 256 kB, or a backlog of more than 4,096 events or 4 MB that the program has not polled. It also
+    reports a connection that is too slow for the game's loop.
+    """
+
+    is_link_slow: bool = False
+    """Whether this only reports that the view lags and skips states, because of the link from the host.
+
+    That alone loses no `GameEvent`. It is reported again only after the connection has kept up for 30 s.
     """
 
     def __str__(self) -> str:
+        if self.is_link_slow:
+            return "Your connection to the host is too slow, so the game lags and skips ahead."
         return "Some of the game's events were missed."
 
 

@@ -250,7 +250,7 @@ class Snapshots:
         """A lock that is held while a snapshot is being stored. It is needed because the storage abandons an
         unfinished snapshot when another one begins.
         """
-        self._received_count = 0
+        self.received_count = 0
         """The number of snapshots received from a leader.
 
         A received snapshot supersedes a snapshot that this member is taking itself. The task that stores the local
@@ -285,13 +285,13 @@ class Snapshots:
             self._nursery.start_soon(self._collect, meta, self.watch.timed(chunks))
 
     async def _collect(self, meta: SnapshotMeta, chunks: Iterator[bytes]) -> None:
-        received_before = self._received_count
+        received_before = self.received_count
         try:
             stored = await self._store(
                 meta,
                 _blocks(chunks, self._loop.clock),
                 replaces_log=False,
-                should_abort=lambda: self._received_count > received_before,
+                should_abort=lambda: self.received_count > received_before,
             )
         # The state machine failed to produce a snapshot. Stop the member, because without snapshots the log would
         # grow forever.
@@ -366,7 +366,7 @@ class Snapshots:
 
     def install(self, meta: SnapshotMeta, received: object, restored: Callable[[], None]) -> None:
         """Store a snapshot from the leader, restore the state machine from it, and then call `restored`."""
-        self._received_count += 1
+        self.received_count += 1
         log.debug("installing a snapshot at entry %d", meta.last_index)
         self._nursery.start_soon(self._install, meta, cast(IO[bytes], received), restored)
 
@@ -404,7 +404,7 @@ class Snapshots:
         Unlike `install`, this method does not restore the state machine. It also keeps the log entries that follow
         the snapshot.
         """
-        self._received_count += 1
+        self.received_count += 1
         self._nursery.start_soon(self._keep, meta, cast(IO[bytes], received))
 
     async def _keep(self, meta: SnapshotMeta, file: IO[bytes]) -> None:

@@ -51,6 +51,11 @@ class StallWatch:
         return bool(self._context.lifecycle.storage_error) or self._stored.stalled_s >= STALLED_S
 
     @property
+    def is_disk_stalled(self) -> bool:
+        """Whether this member's writes fail, or none has finished between the last two polls."""
+        return self.is_disk_failing or self._stored.stalled_s > 0
+
+    @property
     def failing_voters(self) -> list[MemberId]:
         """The other voters whose writes fail or hang. A learner's disk holds up no other member."""
         now = self._context.loop.clock()

@@ -15,6 +15,9 @@ The first six modules decide what a command does. They do no I/O, so `LocalRoom`
     loop_times.py       finds out why a loop is behind
     loop_log.py         logs each problem of a loop once
     proposer.py         holds the working state, and proposes changes
+    backlog.py          limits the uncommitted ticks
+    bottleneck.py       finds the disk or the link that holds them up
+    stragglers.py       lets a player with a slow link skip ahead
     timekeeper.py       wakes the proposer for ticks and timers
     bots.py             runs `Game.run_on_host`
     server.py           the server function: requests, presence and the clock

@@ -2,37 +2,55 @@
 
 from __future__ import annotations
 
-from collections import deque
 from typing import NoReturn
 
 import trio
 
 from failover import Host
-from failover.rooms.host.proposer import Proposal, Proposer
+from failover.rooms.host.backlog import Backlog
+from failover.rooms.host.bottleneck import Bottleneck
+from failover.rooms.host.proposer import Proposer
+from failover.rooms.host.stragglers import Stragglers
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.schema import Schema
 
-IN_FLIGHT_MAX = 24
-IN_FLIGHT_BYTES_MAX = 256_000
-"""These limit how far the game can run ahead of what the players see, and how much data a move queues behind."""
+SAMPLE_S = 0.05
+"""How often the cause of a wait for commits is sampled."""
 REST_MIN_S = 0.001
 REST_MAX_S = 0.01
 REST_SHARE = 0.1
 """A host that is behind still rests for this share of a tick's duration, in which it receives and runs moves."""
 
 
-async def keep_time(host: Host[RoomView], proposer: Proposer) -> NoReturn:
+async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer) -> NoReturn:
     """Run the ticks and timers of the proposer's working state."""
-    in_flight: deque[Proposal] = deque()
+    backlog = Backlog()
+    bottleneck = Bottleneck(host, backlog, sum(schema.tick_rates.values()))
+    stragglers = Stragglers(host)
     while True:
         while (delay_s := proposer.deadline - host.time) > 0:
             with trio.move_on_after(max(delay_s, REST_MIN_S)):
                 await proposer.rescheduled.wait()
         began = trio.current_time()
+        backlog.record_commits(host.state.index, began)
+        if backlog.is_full(began):
+            await _wait_for_commits(host, proposer, backlog, bottleneck)
+            proposer.log.on_throttled(trio.current_time() - began, bottleneck.explain)
+            continue
         proposal = await proposer.advance()
         if proposal is not None:
-            in_flight.append(proposal)
+            backlog.add(proposal.log_index, proposal.size, trio.current_time())
+            if schema.tick_rates:
+                stragglers.review(began)
         if proposer.deadline < host.time + REST_MIN_S:
             rest_s = REST_SHARE * (trio.current_time() - began)
             await trio.sleep(min(max(rest_s, REST_MIN_S), REST_MAX_S))
-        while len(in_flight) >= IN_FLIGHT_MAX or sum(each.size for each in in_flight) >= IN_FLIGHT_BYTES_MAX:
-            await proposer.wait_for(in_flight.popleft().log_index)
+
+
+async def _wait_for_commits(
+    host: Host[RoomView], proposer: Proposer, backlog: Backlog, bottleneck: Bottleneck
+) -> None:
+    while backlog.is_full(trio.current_time()):
+        with bottleneck.sample(), trio.move_on_after(SAMPLE_S):
+            await proposer.wait_for(backlog.oldest_index)
+        backlog.record_commits(host.state.index, trio.current_time())

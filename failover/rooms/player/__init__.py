@@ -9,6 +9,7 @@
     requests.py       sends one command to the host
     outbox.py         sends the player's calls in order
     pacing.py         evens out the arrival of a loop's states
+    lag.py            reports a link that is too slow for a loop
     fit.py            checks that this program's rules can read each state
     publisher.py      publishes the committed state to other threads
     live.py           exchanges the players' live values

@@ -20,6 +20,7 @@ from failover.rooms.game import InvalidMove
 from failover.rooms.player.connectivity import Connectivity
 from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.invitation import RoomInvitation
+from failover.rooms.player.lag import report_lag
 from failover.rooms.player.live import LiveValues
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.outbox import MUST_UPDATE, Outbox
@@ -77,6 +78,7 @@ class Link:
 
         self.name = name
         self._plays = plays
+        self._has_ticks = bool(schema.tick_rates)
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None
         """Why this program's rules or this player do not fit the room, if they do not. This is final."""
@@ -193,6 +195,8 @@ class Link:
             self.state = LinkState.ENTERED
         self._nursery.start_soon(self._publish_changes)
         self._nursery.start_soon(self.live.run, self._member)
+        if self._has_ticks:
+            self._nursery.start_soon(report_lag, self._member, self.notifier)
         await self.outbox.run(self._member, arrival_match, self._publish)
 
     async def _publish_changes(self) -> NoReturn:

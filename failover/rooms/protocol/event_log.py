@@ -73,6 +73,17 @@ class EventLog:
         newer = takewhile(lambda record: record.event.number > after, reversed(self._records))
         return [each.event for each in newer if each.event.number <= last][::-1]
 
+    def can_bridge(self, log_index: int) -> bool:
+        """Return whether a snapshot that is taken soon will hold all the events after a log index.
+
+        Half of its capacity is set aside for the events that are emitted in the meantime.
+        """
+        newer = list(takewhile(lambda record: record.log_index > log_index, reversed(self._records)))
+        if newer and len(newer) == len(self._records) and newer[-1].event.number > 1:
+            return False
+        size = sum(len(each.event.value) for each in newer)
+        return 2 * len(newer) <= KEPT_MAX and 2 * size <= KEPT_SIZE_MAX
+
     def count_before_arrival(self, member: bytes, after_index: int) -> int | None:
         """Return how many events preceded a person's latest arrival, if that caused any and followed an index."""
         found = [each for each in self._records if each.log_index > after_index and member in each.arrivals]

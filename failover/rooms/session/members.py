@@ -52,7 +52,7 @@ async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) ->
     live = partial(link.live.latest, host.id)
     proposer = Proposer(options.schema, host, log, live, is_resuming=link.publisher.latest is None)
     runner: CommandRunner = proposer
-    tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, host, proposer)]
+    tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]
     if needs_legacy_proposer(host):
         legacy = LegacyProposer(host, proposer)
         runner = legacy

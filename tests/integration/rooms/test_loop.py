@@ -21,7 +21,7 @@ from failover.rooms import (
     timer,
 )
 from failover.rooms.host import loop_times
-from failover.rooms.host.timekeeper import IN_FLIGHT_MAX
+from failover.rooms.host.backlog import IN_FLIGHT_MAX
 from failover.testing import simulate
 from tests.unit.rooms.support.loops import Idle, Runner, Track
 

@@ -51,6 +51,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.net.interfaces",
         "failover.net.rate_limit",
         "failover.node.bootstrap.archives",
+        "failover.node.member_internals",
         "failover.node.recovery.game_search",
         "failover.node.recovery.interruption",
         "failover.node.recovery.outage_watch",

@@ -1,9 +1,11 @@
-"""A disk that can fill up, in virtual time."""
+"""A disk that can fill up or be slow, in virtual time."""
 
 from __future__ import annotations
 
 from collections import deque
 from functools import partial
+
+import trio
 
 from failover.node.runtime.disk_writer import InlineWriter
 
@@ -24,6 +26,15 @@ class Disk:
 
     def hang(self):
         self.error = ""
+
+    async def sync_every(self, seconds):
+        """Complete the writes in groups, until canceled."""
+        while True:
+            self.hang()
+            try:
+                await trio.sleep(seconds)
+            finally:
+                self.repair()
 
     def repair(self):
         self.error = None

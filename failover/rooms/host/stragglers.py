@@ -1,0 +1,55 @@
+"""Lets a player whose link cannot carry every tick skip ahead to a recent state.
+
+The game slows down only for the quorum. Any other member would fall further and further behind, so it is sent a
+snapshot in place of its backlog. A snapshot includes the replies to moves and the latest emitted events.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+
+from failover import Host
+from failover.node.member_internals import HostInternals
+from failover.rooms.protocol.view import RoomView
+
+REVIEW_INTERVAL_S = 0.25
+LAG_MAX_S = 1.0
+SILENT_S = 0.5
+SAVING_MIN = 2
+"""The backlog must be this many times as large as the snapshot, because the view freezes during a snapshot."""
+
+
+class Stragglers:
+    """Watches the followers during one period as host."""
+
+    def __init__(self, host: Host[RoomView]) -> None:
+        self._host = host
+        self._internals = HostInternals(host)
+        self._reviewed_at = -math.inf
+        self._recent: deque[tuple[float, int]] = deque()
+        """The time and the applied index of each review within the last `LAG_MAX_S`."""
+        self._overdue_index = 0
+        """The entries up to this index have been committed for at least `LAG_MAX_S`."""
+
+    def review(self, now: float) -> None:
+        """Send a snapshot to each follower that is far behind, if that is faster and loses no event."""
+        if now < self._reviewed_at + REVIEW_INTERVAL_S:
+            return
+        self._reviewed_at = now
+        view = self._host.state
+        self._recent.append((now, view.index))
+        while self._recent[0][0] <= now - LAG_MAX_S:
+            _, self._overdue_index = self._recent.popleft()
+        snapshot_size = 0
+        for member, follower in self._internals.followers().items():
+            if follower.received_index >= self._overdue_index or follower.silent_s > SILENT_S:
+                continue
+            if not self._internals.is_delivering_to(member):
+                continue  # the link is not the cause, or a snapshot is already in transit
+            size_max = follower.missing_bytes / SAVING_MIN
+            if len(view.encoded) > size_max or not view.events.can_bridge(follower.stored_index):
+                continue
+            snapshot_size = snapshot_size or self._internals.measure_snapshot()
+            if snapshot_size <= size_max:
+                self._internals.skip_ahead(member)

@@ -1,0 +1,46 @@
+"""Reports to a player that their connection cannot keep up with the game's ticks."""
+
+from __future__ import annotations
+
+import math
+from typing import NoReturn
+
+import trio
+
+from failover import Member
+from failover.node.member_internals import MemberInternals
+from failover.rooms.events import EventsMissed
+from failover.rooms.player.notifier import Notifier
+from failover.rooms.protocol.view import RoomView
+
+POLL_S = 0.25
+SILENT_S = 0.6
+STEADY_S = 2.0
+"""A snapshot that arrives sooner than this after an outage or a failing disk is no sign of a slow link."""
+BEHIND_S = 2.0
+"""A large snapshot takes a while, so a member that lacks committed entries for this long is reported before it."""
+REPEAT_AFTER_S = 30.0
+
+
+async def report_lag(member: Member[RoomView], notifier: Notifier) -> NoReturn:
+    """Emit an event whenever this member begins to skip states, although it is in contact with the host."""
+    internals = MemberInternals(member)
+    snapshots = internals.snapshots_received
+    polled_at = disturbed_at = complete_at = trio.current_time()
+    lagged_at = -math.inf
+    while True:
+        await trio.sleep(POLL_S)
+        now = trio.current_time()
+        log = internals.log_status()
+        was_frozen = now - polled_at > POLL_S + SILENT_S
+        if was_frozen or internals.host_silent_s() > SILENT_S or internals.is_disk_stalled:
+            disturbed_at = complete_at = now
+        if log.last_index >= log.leader_commit_index:
+            complete_at = now
+        has_skipped = internals.snapshots_received > snapshots and now - disturbed_at >= STEADY_S
+        if has_skipped or now - complete_at >= BEHIND_S:
+            if now - lagged_at >= REPEAT_AFTER_S:
+                notifier.notify(EventsMissed(is_link_slow=True))
+            lagged_at = now
+        snapshots = internals.snapshots_received
+        polled_at = now
