@@ -81,7 +81,8 @@ def read_untrusted(
         static_data, rest = split_sections_untrusted(data)
         deadline = Deadline(seconds)
         if static_data and static is None:
-            static = _Reader(catalog, deadline).read(decode_tables_untrusted(static_data), finish, resolver)
+            tables = _with_shared_strings(decode_tables_untrusted(static_data))
+            static = _Reader(catalog, deadline).read(tables, finish, resolver)
         return _Reader(catalog, deadline, static).read(decode_tables_untrusted(rest), finish, resolver)
     except OutOfTime:
         raise Unreadable(f"takes more than {seconds:.1f} s to load", "state") from None
@@ -93,6 +94,13 @@ def read_untrusted(
         if is_interruption(error):
             raise
         raise Unreadable(f"cannot be loaded: {summarize(error)}", "state") from error
+
+
+def _with_shared_strings(tables: Tables) -> Tables:
+    """Checking a map for changes touches each of its values, and is a third faster with only one "grass"."""
+    strings: dict[str, str] = {}
+    values = [strings.setdefault(each, each) if type(each) is str else each for each in tables.values]
+    return tables._replace(values=values)
 
 
 def _split(root: Any) -> tuple[Any, dict[str, Any]]:

@@ -170,3 +170,13 @@ def test_a_state_that_was_stored_in_format_1_still_loads():
     assert_same_graph(sample()[0], graph)
     assert repr(values) == repr(foreign_values())
     assert [each.random() for each in randoms] == [each.random() for each in generators()]
+
+
+def test_a_state_that_was_stored_in_format_3_still_loads():
+    data = bytes.fromhex(
+        "84f703584c86f7015839824c83646c697374646c69737400582984782274657374732e756e69742e726f6f6d732e73757070"
+        "6f72742e7a6f6f3a506c61696e600161784382000041804786f70001f70101583886f701581d834c83646c697374646c6973"
+        "740041804c83646469637464646963740045840001000141804d8bf70002f7f7010102026161f7"
+    )
+    tile = zoo.Plain(x=1)
+    assert_same_graph([tile, {"a": tile}], read_untrusted(CATALOG, data).state)
