@@ -18,6 +18,9 @@ import trio
 
 BEHIND_S = 0.025
 """The thread is behind once it has had work to do for this long without a rest."""
+BUSY_SHARE = 0.3
+BUSY_BEHIND_S = 0.25
+"""A thread that has run for that share of the time is not starved, and may just have a lot to do in each tick."""
 REST_MIN_S = 0.002
 """A shorter wait is no rest, because even a host that is behind waits for a moment between two ticks."""
 STEP_S = 0.001
@@ -33,12 +36,19 @@ class CatchUp(trio.abc.Instrument):
     """The room's thread calls the instrument's hooks, and the program's calls `pause`. A race costs one pause."""
 
     def __init__(
-        self, clock: Callable[[], float] = time.perf_counter, sleep: Callable[[float], None] = time.sleep
+        self,
+        clock: Callable[[], float] = time.perf_counter,
+        sleep: Callable[[float], None] = time.sleep,
+        thread_time: Callable[[], float] = time.thread_time,
     ) -> None:
         self._clock = clock
         self._sleep = sleep
         self._due_at = math.inf
         """When the thread's latest rest ended, or will end."""
+        self._thread_time = thread_time
+        self._thread_time_at_rest = 0.0
+        self._worked_s = 0.0
+        """The thread's processor time since that rest."""
         self._wakeups = 0
         self._polled_at = clock()
         self._series = 0
@@ -47,8 +57,11 @@ class CatchUp(trio.abc.Instrument):
 
     def before_io_wait(self, timeout: float) -> None:
         """Record the start of a rest."""
+        thread_time = self._thread_time()
         if timeout >= REST_MIN_S:
             self._due_at = self._clock() + timeout
+            self._thread_time_at_rest = thread_time
+        self._worked_s = thread_time - self._thread_time_at_rest
 
     def after_io_wait(self, timeout: float) -> None:
         """Record that the thread has work to do."""
@@ -63,7 +76,7 @@ class CatchUp(trio.abc.Instrument):
     def pause(self) -> bool:
         """Sleep if the room's thread needs that, and return whether it did."""
         now = self._clock()
-        if self._pauses_left <= 0 and now - self._due_at >= BEHIND_S:
+        if self._pauses_left <= 0 and self._is_behind(now):
             self._start_series()
         is_needed = self._pauses_left > 0
         if is_needed:
@@ -75,6 +88,10 @@ class CatchUp(trio.abc.Instrument):
             self._polls_since_pause += 1
         self._polled_at = self._clock()
         return is_needed
+
+    def _is_behind(self, now: float) -> bool:
+        awake_s = now - self._due_at
+        return awake_s >= (BUSY_BEHIND_S if self._worked_s > BUSY_SHARE * awake_s else BEHIND_S)
 
     def _start_series(self) -> None:
         if self._polls_since_pause < RELAPSE_POLLS:

@@ -21,7 +21,7 @@ class Program:
     def __init__(self):
         self.now = 0.0
         self.work_s = 0.0
-        self.catch_up = CatchUp(lambda: self.now, self.sleep)
+        self.catch_up = CatchUp(lambda: self.now, self.sleep, thread_time=lambda: 0.0)
 
     def sleep(self, seconds):
         self.now += seconds
@@ -48,6 +48,16 @@ class Program:
 @pytest.mark.parametrize("frame_s", [0.004, FRAME_S])
 def test_a_healthy_game_never_pauses(frame_s):
     assert not any(Program().frames(600, holds_gil=False, frame_s=frame_s))
+
+
+def test_a_busy_room_that_keeps_up_causes_no_pause():
+    now = 0.0
+    catch_up = CatchUp(lambda: now, pytest.fail, thread_time=lambda: 0.7 * now)
+    for frame in range(100):
+        catch_up.after_io_wait(0)
+        now += FRAME_S
+        catch_up.before_io_wait(0.003 if frame % 8 == 0 else 0)
+        assert not catch_up.pause()
 
 
 def test_each_hiccup_costs_one_pause():
