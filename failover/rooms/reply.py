@@ -16,6 +16,8 @@ _T = TypeVar("_T")
 
 CALLBACK_WORKER = trio.lowlevel.RunVar[Worker | None]("callback worker", default=None)
 """Runs the program's callbacks, if the current trio loop is a room's own."""
+CALLBACK_GRACE_S = 0.02
+"""`result` lets a callback finish within this time, as programs rely on seeing the effects of a quick one."""
 _WAKING_MODULES = (__name__, "asyncio.futures")
 """The callbacks of `await` and `asyncio.wrap_future` only wake a task, and must not queue behind the program's."""
 
@@ -36,6 +38,8 @@ class Reply(Future[_T]):
     def result(self, timeout: float | None = None) -> _T:
         """Block until the call has finished, and return its result."""
         self.exception(timeout)
+        if self._worker is not None and timeout != 0 and not is_in_trio():
+            self._worker.wait_unless_stalled(CALLBACK_GRACE_S)
         self._on_result()
         return super().result()
 

@@ -57,7 +57,7 @@ class Worker:
     def wait_unless_stalled(self, stall_s: float) -> None:
         """Wait for the calls so far, but only until the oldest of them has been pending for `stall_s`."""
         with self._changed:
-            if self._calls:
+            if self._calls and threading.current_thread() is not self._thread:
                 left_s = self._calls[0].submitted_at + stall_s - time.monotonic()
                 self._wait_for_next(len(self._calls), left_s)
 

@@ -103,6 +103,18 @@ def test_a_waiting_callback_delays_only_the_later_callbacks(room):
     assert [each.result() for each in seen] == [1, 2]
 
 
+def test_a_result_follows_the_quick_callbacks_of_earlier_moves(room, monkeypatch):
+    monkeypatch.setattr("failover.rooms.reply.CALLBACK_GRACE_S", DEADLINE_S)
+    seen = []
+    with suspended(room):
+        room.send(Echo.echo, 1).add_done_callback(
+            lambda _: seen.append(room.send(Echo.echo, 3).result(DEADLINE_S))
+        )
+        reply = room.send(Echo.echo, 2)
+    assert reply.result(DEADLINE_S) == 2
+    assert seen == [3]
+
+
 def test_a_callback_on_a_finished_reply_runs_at_once(room):
     reply = room.send(Echo.echo, 1)
     reply.result(DEADLINE_S)
