@@ -290,7 +290,10 @@ class RoomHost(Protocol[State_co]):
 
     @property
     def state(self) -> State_co:
-        """A copy of the current state. Changing the copy has no effect; send a move instead."""
+        """A copy of the current state. Changing the copy has no effect; send a move instead.
+
+        In a game with ticks, the copies share their `static` parts, so try out changes to those on a deep copy.
+        """
         ...
 
     @property

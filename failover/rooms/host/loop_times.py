@@ -13,6 +13,8 @@ import trio
 
 CAUSE_SHARE = 0.35
 """Something counts as the cause only if it takes at least this share of the time."""
+CONTENTION_MAX = 4
+"""Encoding never waits, so if it takes this many times its processor time, the computer is the cause."""
 VIEW_FACTOR = 2
 """Loading a state as a view, in the game's thread, takes up to this many times as long as encoding it."""
 
@@ -86,10 +88,11 @@ class LoopTimes:
         threads_s = _time_of_other_threads() - self._threads_began
         views_s = min(threads_s, VIEW_FACTOR * encoding_s)
         rules_elapsed_s = sum(each.elapsed_s for each in self.rules.values())
+        state_elapsed_s = min(self.work.elapsed_s - rules_elapsed_s, CONTENTION_MAX * encoding_s)
         for times in (
             {Cause.COMMITS: self.throttled_s},
             {Cause.RULES: rules_s, Cause.STATE: encoding_s + views_s, Cause.THREADS: threads_s - views_s},
-            {Cause.RULES: rules_elapsed_s, Cause.STATE: self.work.elapsed_s - rules_elapsed_s},
+            {Cause.RULES: rules_elapsed_s, Cause.STATE: state_elapsed_s},
         ):
             cause = max(times, key=times.__getitem__)
             if times[cause] > CAUSE_SHARE * self.elapsed_s:

@@ -112,6 +112,8 @@ class ChangeWatch:
             for at in range(0, len(values), BATCH_SIZE)
             for batch in self._new_batches(self._kind_of(cls), values[at : at + BATCH_SIZE])
         ]
+        kinds = map(self._kind_of, by_class)
+        self._with_transients = [(kind, by_class[kind.cls]) for kind in kinds if kind.transients]
         self._turns = cycle(self._batches)
 
     def has_changed(self) -> bool:
@@ -125,6 +127,18 @@ class ChangeWatch:
     def first_changed(self) -> object:
         """Return an object that has changed, or None."""
         return next((each.first_changed() for each in self._batches if each.has_changed()), None)
+
+    def sets_transients(self, function: Callable[[], object]) -> bool:
+        """Call a function, and return whether it has changed the objects that have transient attributes."""
+        holders: list[object] = []
+        for kind, values in self._with_transients:
+            holders += values
+            if kind.dict_of is not None:
+                holders += map(kind.dict_of, values)
+        holders += [each for each in gc.get_referents(*holders) if type(each) in _CONTAINERS]
+        before = gc.get_referents(*holders)
+        function()
+        return _addresses(before) != _addresses(gc.get_referents(*holders))
 
     def _kind_of(self, cls: type) -> Kind:
         return self._catalog.kinds.get(cls) or HANDLES[cls]
@@ -171,7 +185,9 @@ class ChangeWatch:
         attributes = lasting_attributes(kind, value) if self._ignores_caches else kind.stored_attributes(value)
         if "lostsprites" in attributes and libraries.is_sprite_group(kind.cls):
             del attributes["lostsprites"]
-        return (kind.name, *attributes), chain(attributes.values(), kind.items(value))
+        # The stored form also shows which transient attributes exist, because those are loaded as None.
+        form = (kind.name, *attributes) if self._ignores_caches else kind.split(value)[0]
+        return form, chain(attributes.values(), kind.items(value))
 
 
 def _probe_containers(containers: Sequence[Any]) -> _Probe:

@@ -147,6 +147,14 @@ class Kind:
             assert self.dict_of is not None
             self.dict_of(value)[name] = item
 
+    def delete(self, value: Any, name: str) -> None:
+        """Remove an attribute without running any of the class's code."""
+        if name in self.slots:
+            self.slots[name].__delete__(value)
+        else:
+            assert self.dict_of is not None
+            del self.dict_of(value)[name]
+
     def _new_plan(self, *names: str) -> _Plan:
         sources: dict[str, int | None] = {}
         for at, name in enumerate(names):

@@ -49,7 +49,7 @@ class Part(NamedTuple):
             return placed, items
         others = []
         for key, value in zip(items[::2], items[1::2], strict=False):
-            if type(key) is str or is_media(value):
+            if type(key) is str or _is_media(value):
                 placed[self.place_of(key)] = value
             else:
                 others += [key, value]
@@ -95,10 +95,10 @@ class Snapshot:
     @cached_property
     def media(self) -> set[Place]:
         """The places that hold only images, sounds or fonts. Those are never state."""
-        found: set[Place] = {(None, "")} if is_media(self.root) else set()
+        found: set[Place] = {(None, "")} if _is_media(self.root) else set()
         for part in self.parts:
             placed, _ = part.split(self._limit)
-            found.update(place for place, value in placed.items() if is_media(value))
+            found.update(place for place, value in placed.items() if _is_media(value))
         return found
 
     def is_intact(self) -> bool:
@@ -146,7 +146,7 @@ class Snapshot:
                 continue  # a lookup table, which would take seconds to copy
             kind = self._kind_of(value)
             if kind is None:
-                self.image_count += is_media(value)
+                self.image_count += _is_media(value)
                 continue
             seen.add(id(value))
             is_copied = self._copy_for_comparison(value, kind)  # first, in case another thread changes it now
@@ -258,12 +258,12 @@ def _is_frozen(cls: type) -> bool:
     return getattr(vars(cls).get("__dataclass_params__"), "frozen", False)
 
 
-def is_media(value: Any, depth: int = _MEDIA_DEPTH) -> bool:
+def _is_media(value: Any, depth: int = _MEDIA_DEPTH) -> bool:
     """Return whether a value is an image or the like, or a container of nothing else."""
     cls = type(value)
     if cls in (list, tuple, dict):
         items = list(value.values() if cls is dict else value)
-        return bool(depth and items) and all(is_media(each, depth - 1) for each in items)
+        return bool(depth and items) and all(_is_media(each, depth - 1) for each in items)
     is_data = cls.__name__ in _PYGAME_DATA or cls.__module__ == "pygame.sprite"
     return package_of(cls) in MEDIA_PACKAGES and not is_data
 

@@ -84,6 +84,13 @@ class StaticAdvice:
             "must load all static parts again; change a copy, or declare the attribute with transient(...)"
         )
 
+    def warn_of_rebuilds(self) -> None:
+        """Report that loading the rest of the state changes static objects."""
+        self._notices.warn(
+            "the rebuild function of an object outside the static parts changes an object inside them, so each "
+            "view must load them again; keep such values outside, for example in a dict whose keys are the tiles"
+        )
+
     def largest_part(self, whole: WholeState, constant: Snapshot | None = None) -> str:
         """Name the attribute that takes the longest to encode, or else the largest `constant`, and the remedy."""
         roots = [("state", whole.state), *whole.variables.items()]
@@ -130,8 +137,10 @@ class StaticAdvice:
     def _check_name(self, entry: Static, root: object) -> None:
         names: set[str] = set()
         if entry.owner is dict:
-            return
-        if isinstance(entry.owner, type):
+            for step in Tree(self._catalog, [("state", root)]).steps.values():
+                if type(step.value) is dict:
+                    names.update(key for key in step.value if type(key) is str)
+        elif isinstance(entry.owner, type):
             for step in Tree(self._catalog, [("state", root)]).steps.values():
                 kind = self._catalog.kinds.get(type(step.value))
                 if kind is not None and entry.owner in kind.cls.__mro__:
@@ -140,7 +149,7 @@ class StaticAdvice:
                         return
         else:
             names.update(vars(entry.owner))
-        if names and entry.name not in names:
+        if (names or entry.owner is dict) and entry.name not in names:
             self._notices.warn(
                 f"static(...) names {_label(entry)}, which does not exist; correct the name, or give it an "
                 "initial value"

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.change_watch import ChangeWatch
+from failover.rooms.objects.encoding import FORMS_MAX
 from failover.rooms.objects.reader import Loaded
 from failover.rooms.objects.static_advice import ChangeRate, StaticAdvice
 
@@ -30,6 +31,8 @@ class StaticCache:
         self._has_changed = ChangeWatch.sample_has_changed if samples else ChangeWatch.has_changed
         self._copy: _Copy | None = None
         self._rate = ChangeRate()
+        self._harmless_forms: set[bytes] = set()
+        self._can_share = True
 
     def get(self, catalog: Catalog, advice: StaticAdvice, key: object, load: Callable[[], Loaded]) -> Loaded:
         """Return the result of `load`, or an earlier one with the same `key`."""
@@ -43,6 +46,24 @@ class StaticCache:
                 advice.warn_of_changed_views(copy.watch.first_changed())
         self._copy = None
         loaded = load()
+        if not self._can_share:
+            return loaded
         with suppress(Exception):  # an adapter's `dump` can fail on this computer, which only prevents sharing
             self._copy = _Copy(key, loaded, ChangeWatch(catalog, loaded.objects, ignores_caches=True))
         return loaded
+
+    def finish(self, advice: StaticAdvice, finish: Callable[[Loaded], None], rest: Loaded) -> None:
+        """Call `finish` on the rest of a state. If a `rebuild` writes to the static objects, stop sharing them.
+
+        That check is too slow for every frame, so it runs whenever the state holds a new kind of object.
+        """
+        copy = self._copy
+        forms = rest.numbering.codes.keys()
+        if copy is None or forms <= self._harmless_forms or len(self._harmless_forms) > FORMS_MAX:
+            finish(rest)
+        elif copy.watch.sets_transients(lambda: finish(rest)):
+            self._copy = None
+            self._can_share = False
+            advice.warn_of_rebuilds()
+        else:
+            self._harmless_forms.update(forms)

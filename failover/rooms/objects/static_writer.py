@@ -6,14 +6,12 @@ if a tile refers to a moving unit, the unit is static too, and each of its moves
 
 from __future__ import annotations
 
-from typing import Any
-
 from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.change_watch import ChangeWatch
 from failover.rooms.objects.constants import Constants
 from failover.rooms.objects.encoding import Numbering, join_sections
+from failover.rooms.objects.forms import Form, resolve_untrusted
 from failover.rooms.objects.reader import Loaded
-from failover.rooms.objects.snapshots import is_media
 from failover.rooms.objects.static_advice import ChangeRate, StaticAdvice
 from failover.rooms.objects.static_marks import Marked, StaticMarks
 from failover.rooms.objects.writer import Written, write
@@ -36,21 +34,32 @@ class StaticSection(Numbering):
         """Return whether the section holds all these values, and none that has been replaced."""
         return self._outermost <= {id(each.value) for each in marked} <= self.rows.keys()
 
-    def as_loaded(self) -> Loaded | None:
-        """Return the objects if they are as good as newly loaded ones, so that a rejected move stays cheap."""
-        if self.watch.has_changed() or not all(each is None or is_media(each) for each in self._transients()):
-            return None  # a transient may hold the effects of a failed call, or the objects that it has discarded
-        return Loaded(self._objects[0], self, [], self._objects, {})
+    def reset(self) -> Loaded | None:
+        """Make the objects like newly loaded ones that are still unfinished, or return None if they have changed.
 
-    def _transients(self) -> list[Any]:
-        kinds = {cls: kind for cls, kind in self._catalog.kinds.items() if kind.transients}
-        values = {}
-        for owner in self._objects if kinds else ():
-            if (kind := kinds.get(type(owner))) and id(owner) not in self._catalog.constants:
-                for name, value in kind.attributes(owner).items():
-                    if kind.is_transient(name):
-                        values[id(value)] = value
-        return list(values.values())
+        This keeps a rejected move cheap. Its effects can remain only in transient attributes, which are dropped.
+        """
+        if self.watch.has_changed():
+            return None
+        catalog = self._catalog
+        kinds = {cls: kind for cls, kind in catalog.kinds.items() if kind.transients}
+        unfinished = []
+        for value in self._objects if kinds else ():
+            kind = kinds.get(type(value))
+            if kind is None or id(value) in catalog.constants:
+                continue
+            if kind.tuple_fields or kind.codec_name == "adapter":
+                return None
+            encoded_form, _ = kind.split(value)
+            form = resolve_untrusted(catalog, encoded_form)
+            assert isinstance(form, Form)
+            for name in filter(kind.is_transient, kind.attributes(value)):
+                if name in form.names:
+                    kind.assign(value, name, None)
+                else:
+                    kind.delete(value, name)
+            unfinished.append((value, form))
+        return Loaded(self._objects[0], self, unfinished, self._objects, {})
 
 
 class StaticWriter:

@@ -132,7 +132,9 @@ class AnnotatedStore:
         """Name the part of the state that takes the longest to encode, and the remedy. Raises Mismatch."""
         state = self.load(room)
         advice = StaticAdvice(Catalog(()), self._game.__module__, Notices(is_test=False))
-        return f"{advice.largest_part(WholeState(state))}. {self._suggestion(state)}"
+        return (
+            f"{advice.largest_part(WholeState(state))}. The game has no state_types yet. {self._suggestion(state)}"
+        )
 
     def _explained(self, error: Mismatch, state: object) -> Mismatch:
         if self._is_legacy:  # every member of such a room must give the same answer

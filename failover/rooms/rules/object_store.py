@@ -139,8 +139,10 @@ class ObjectStore:
         """Like `load`, but include the stored variables, and take the static objects from `cache`, if given."""
         if is_object_graph(room.game) or room.shape == self.shape:
             resolver = self._resolver(room)
-            static = self._cached_static(cache, room.game, resolver=resolver) if cache else None
-            loaded = self._read(room.game, resolver=resolver, static=static)
+            if cache is None:
+                loaded = self._read(room.game, resolver=resolver)
+            else:
+                loaded = self._read_sharing(cache, room.game, resolver=resolver)
             return self._whole(loaded, self._dropping(room, on_drop))
         if room.shape != self._annotated.shape and any(each.kind == "any" for each in self.converter.root.walk()):
             # Without its annotation, a saved dataclass would silently become a dict.
@@ -187,7 +189,7 @@ class ObjectStore:
             has_new_static = self._has_new_static(written, working.data)
             if self._is_strict and has_new_static:
                 self._check_static(working.whole, written)
-            self._keep(data, written, None if has_new_static else _reusable_static(written.numbering))
+            self._keep(data, written, None if has_new_static else self._reusable_static(written.numbering))
             return data, result
         if data != working.data and (written.is_delicate or len(objects) >= TRIAL_OBJECTS_MIN):
             self._try_loading(data)
@@ -235,18 +237,28 @@ class ObjectStore:
         static_data, _ = split_sections_untrusted(previous)
         return written.static.data != static_data or self._globals.check(written.static.objects)
 
-    def _cached_static(
+    def _reusable_static(self, numbering: Numbering) -> Loaded | None:
+        static = numbering.static.reset() if isinstance(numbering.static, StaticSection) else None
+        if static is not None:
+            self._finish(static)
+        return static
+
+    def _read_sharing(
         self, cache: StaticCache, data: bytes, time_share: float = 1.0, resolver: Resolver | None = None
-    ) -> Loaded | None:
+    ) -> Loaded:
         static_data, _ = split_sections_untrusted(data)
         if not static_data:
-            return None
+            return self._read(data, time_share, resolver)
         load = partial(read_untrusted, self._catalog, static_data, time_share, self._finish, resolver)
-        return cache.get(self._catalog, self._advice, (static_data, resolver), load)
+        static = cache.get(self._catalog, self._advice, (static_data, resolver), load)
+        finish = partial(cache.finish, self._advice, self._finish)
+        loaded = read_untrusted(self._catalog, data, time_share, finish, resolver, static)
+        self._check_root(loaded.state)
+        return loaded
 
     def _try_loading(self, data: bytes) -> None:
         """Raise Mismatch if another computer might be unable to load a state."""
-        self._read(data, TRIAL_TIME_SHARE, static=self._cached_static(self._trial_cache, data, TRIAL_TIME_SHARE))
+        self._read_sharing(self._trial_cache, data, TRIAL_TIME_SHARE)
 
     def _migrate_annotated(self, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
         converter = self.converter
@@ -315,7 +327,7 @@ class ObjectStore:
 
     def _reload(self, room: RoomState) -> _Working:
         discarded = self._discarded.pop(id(room.game), None)
-        static = _reusable_static(discarded.numbering) if discarded else None
+        static = self._reusable_static(discarded.numbering) if discarded else None
         loaded = self._read(room.game, resolver=self._resolver(room), static=static)
         if self.clocked and not self._has_checked_times:
             self._has_checked_times = True
@@ -374,10 +386,6 @@ class ObjectStore:
                 self._failed_rebuilds.add(entry)
                 frames = "".join(traceback.format_tb(error.__traceback__))
                 log.error("cannot rebuild %s; the room stays open\n%s%s", attribute, frames, summarize(error))
-
-
-def _reusable_static(numbering: Numbering) -> Loaded | None:
-    return numbering.static.as_loaded() if isinstance(numbering.static, StaticSection) else None
 
 
 def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:

@@ -2,6 +2,7 @@
 
 import itertools
 import random
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -145,7 +146,7 @@ async def test_a_slow_loop_serves_moves_and_warns_once(party, caplog, base):
     assert f"skipped some calls of Slow.{name}: Slow.{name} takes 25 ms" in warning
 
 
-async def test_the_warning_names_the_largest_attribute_of_a_slow_state(party, caplog):
+async def test_the_warning_names_the_largest_attribute_of_a_slow_state(party, caplog, monkeypatch):
     class Tile:
         pass
 
@@ -157,6 +158,8 @@ async def test_the_warning_names_the_largest_attribute_of_a_slow_state(party, ca
             track.tiles = [Tile() for _ in range(30)]
             return track
 
+    clocks = SimpleNamespace(thread_time=trio.current_time, process_time=trio.current_time)
+    monkeypatch.setattr(loop_times, "time", clocks)
     await party.match(Level, ["Ada"])
     await trio.sleep(5)
     (warning,) = caplog.messages

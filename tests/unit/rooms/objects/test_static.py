@@ -277,6 +277,36 @@ def test_a_rejected_move_leaves_nothing_in_a_transient_attribute(game):
     assert table.run("assert world.map.rows[0][2].image is None") is None
 
 
+@pytest.mark.parametrize("change", ["world.map.mask.clear()", "world.map.mask = None"])
+def test_a_rejected_move_rebuilds_a_transient_attribute(model, encodings, change):
+    mask = transient(model.Map, "mask", rebuild=lambda _: pygame.Mask((2, 2), fill=True))
+    table = Table(game_of(model, *entries_for(model), mask, static(model.World, "map")))
+    table.step()
+    encodings.clear()
+    table.run(change + REJECTION)
+    assert table.run("assert world.map.mask.count() == 4") is None
+    assert not encodings
+
+
+def test_a_new_transient_attribute_appears_in_views(model):
+    table = Table(game_of(model, *entries_for(model), transient(model.Map, "paths"), static(model.World, "map")))
+    table.step()
+    table.run("world.map.paths = {}")
+    assert table.view.map.paths is None
+
+
+def test_views_share_nothing_that_the_rebuild_of_another_object_changes(model, caplog):
+    entries = [
+        transient(model.Tile, "units", rebuild=lambda _: []),
+        transient(model.Unit, "placed", rebuild=lambda unit: unit.tile.units.append(unit)),
+    ]
+    table = Table(game_of(model, *entries_for(model), *entries, static(model.World, "map")))
+    for view in [table.step() for _ in range(3)]:
+        assert view.unit.tile.units == [view.unit]
+    (warning,) = caplog.messages
+    assert "the rebuild function of an object outside" in warning
+
+
 def test_a_local_room_keeps_an_unchanged_part_and_accepts_edits(game, encodings):
     room = LocalRoom(game, ["Ada"])
     room.state.map.rows[0][0].height = 5
@@ -395,6 +425,8 @@ def test_a_misspelled_name_causes_a_warning(model, caplog):
     Table(game_of(model, *entries_for(model), static(model.World, "mpa"), static(model.Rubble, "later")))
     (warning,) = caplog.messages
     assert "World.mpa, which does not exist" in warning
+    Table(game_of(model, *entries_for(model), static(dict, "wals")))
+    assert "wals, which does not exist" in caplog.text
     with pytest.raises(UsageError, match=r'as in static\(World, "map"\)'):
         static(model.World, "map.rows")
 
