@@ -6,6 +6,7 @@ Most of the work is proportional to the size of the data, but hashing is not. Fo
 
 from __future__ import annotations
 
+import gc
 import sys
 import time
 from collections.abc import Iterable, Iterator
@@ -25,6 +26,7 @@ class Deadline:
 
     def __init__(self, seconds: float) -> None:
         self._seconds = seconds
+        self._collections: int | None = _full_collections()
         self.restart()
 
     def restart(self) -> None:
@@ -38,7 +40,12 @@ class Deadline:
         if time.perf_counter() >= self._next_check:
             left = self._end - time.thread_time()
             if left <= 0:
-                raise OutOfTime
+                # A full garbage collection takes as long as the whole program's heap demands, so one is excused.
+                if self._collections in (None, _full_collections()):
+                    raise OutOfTime
+                self._collections = None
+                self.restart()
+                return
             self._next_check = time.perf_counter() + left
 
     def paced(self, items: list[Any]) -> Iterable[Any]:
@@ -59,3 +66,8 @@ class Deadline:
             yield
         finally:
             sys.setprofile(None)
+
+
+def _full_collections() -> int:
+    count: int = gc.get_stats()[-1]["collections"]
+    return count

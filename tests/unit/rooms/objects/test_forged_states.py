@@ -1,12 +1,14 @@
 """Bytes from a peer or a file only select from the catalog, and cannot make loading hang or crash."""
 
+import gc
 import sys
 from collections import deque
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
-from failover.rooms.objects import encoding
+from failover.rooms.objects import deadline, encoding
 from failover.rooms.objects.encoding import LINK, FormName, Tables, decode_tables_untrusted, encode_tables
 from failover.rooms.objects.reader import read_untrusted
 from failover.rooms.values.conversion import encode
@@ -162,6 +164,19 @@ def test_hashing_ends_at_the_time_limit(name):
     with pytest.raises(Mismatch, match="takes more than"):
         read_untrusted(CATALOG, SLOW_KEYS[name](), time_share=0.05)
     assert sys.getprofile() is None
+
+
+def test_the_time_limit_excuses_only_one_garbage_collection(monkeypatch):
+    now = 0.0
+    monkeypatch.setattr(deadline, "time", SimpleNamespace(thread_time=lambda: now, perf_counter=lambda: now))
+    limit = deadline.Deadline(1.0)
+    gc.collect()
+    now += 2
+    limit.check()
+    gc.collect()
+    now += 2
+    with pytest.raises(deadline.OutOfTime):
+        limit.check()
 
 
 def test_a_numpy_key_is_compared_only_with_other_scalars():
