@@ -83,6 +83,7 @@ class HostInternals:
     """Reads how far the host's entries have come, and lets a follower skip some."""
 
     def __init__(self, host: Host[Any]) -> None:
+        self._session = host._session
         self._context = host._session.context
         self._engine = self._context.loop.engine
 
@@ -92,6 +93,10 @@ class HostInternals:
         membership = self._engine.view.membership
         assert membership is not None
         return membership.all_voters
+
+    def advance_time(self, time: float) -> None:
+        """Set `Host.time` forward to a reading of an earlier host that the log lacks."""
+        self._session.advance_time(math.ceil(time * 1_000_000), self._context.loop.clock())
 
     def durable_index(self) -> int:
         """Return the index of the last entry on this member's disk."""

@@ -27,6 +27,7 @@ package is built on the library's public API. Each part imports only those above
     objects/        stores a state that consists of the game's own objects
     protocol/       what members exchange and store: commands, answers, the room's state and its changes
     rules/          inspects and calls the author's game, and fits a saved room to edited rules
+    stream/         carries streamed ticks to each player, at the rate that the link allows
     player/         sends a player's calls, and publishes the state to the player's threads
     room.py         Room, the player's handle
     host/           runs commands on the host, and proposes the changes that result

@@ -36,6 +36,7 @@ DURING_MATCH = "_failover_during_match"
 """The attribute that only a lobby move has. It records whether the move is allowed during a match."""
 TICK_RATE = "_failover_tick_rate"
 """The attribute in which `tick` records its rate."""
+IS_STREAMED = "_failover_is_streamed"
 TICK_RATE_MAX = 240
 NO_SEAT = -1
 """The seat number of a spectator. Of the game's rules, only a lobby move can see it."""
@@ -384,23 +385,32 @@ def timer(method: _Method) -> _Method:
     return method
 
 
-def tick(rate: float) -> Callable[[_Method], _Method]:
-    """Mark a method as the game loop, with `@tick(60)` above `def update(self, state, ctx, dt)`.
+def tick(rate: float, *, stream: bool = False) -> Callable[[_Method], _Method]:
+    """Mark the game loop, with `@tick(60, stream=True)` above `def update(self, state, ctx, dt)`.
 
     During a match, the host calls it `rate` times a second, and runs the moves in between. The players' input is
     in `ctx.live`. `dt` is always `1 / rate` seconds. A host that falls behind catches up by four ticks, drops the
-    rest, and logs one warning. Players see only committed ticks, so a host migration undoes none on screen.
+    rest, and logs one warning.
 
     An exception undoes that one tick, and is logged once. If every tick fails for a second, the players get a
     `RulesFailed` event. A game can have several such methods, each with a rate of up to 240.
+
+    Args:
+        rate: The number of ticks per second.
+        stream: Whether players see each tick at once, as with a plain server. A few ticks a second are committed,
+            so a host migration can set the view back slightly. Replies, events and results still wait for their
+            commit. In a game that streams no tick, players see only committed ticks, about a round trip later.
     """
     if callable(rate):
         raise UsageError("@tick needs the number of ticks per second, as in @tick(60)")
     if not isinstance(rate, int | float) or not 0 < rate <= TICK_RATE_MAX:
         raise UsageError(f"a tick rate must be above 0 and at most {TICK_RATE_MAX} per second, got {rate!r}")
+    if not isinstance(stream, bool):
+        raise UsageError(f"the stream option of @tick must be True or False, got {stream!r}")
 
     def mark(method: _Method) -> _Method:
         setattr(method, TICK_RATE, float(rate))
+        setattr(method, IS_STREAMED, stream)
         return method
 
     return mark

@@ -102,6 +102,15 @@ class Room(Generic[View, Lobby, Live]):
         return view
 
     @property
+    def view_time(self) -> float:
+        """The value of `ctx.time` when the host computed `view`, for interpolating between views.
+
+        With streamed ticks, a host migration can set it back together with the view.
+        """
+        room = self._frame.room
+        return room.clock.read(room.time)
+
+    @property
     def lobby(self) -> Lobby:
         """A copy of the state that outlasts matches, or None if the game has no `Game.lobby_type`.
 
@@ -528,11 +537,11 @@ class Room(Generic[View, Lobby, Live]):
             if not is_paced:
                 latest = publisher.latest
             elif has_paused:
-                latest = publisher.spread(self._frame.room)
+                latest = publisher.spread(self._reader.serial)
             else:
                 latest = publisher.paced()
             if latest is not None:
-                self._reader.advance(latest.room, self._link.id, latest.run)
+                self._reader.advance(latest.room, self._link.id, latest.run, latest.serial)
 
     def _take_events(self, *, is_paced: bool = False, has_paused: bool = False) -> list[RoomEvent]:
         """Only a caller that polls in every frame may be paced, because a held state wakes nothing."""

@@ -222,6 +222,11 @@ class HostSession:
         """See `Host.discard_time`."""
         self._began_at = now - (self._latest_us + 1 - self._began_us) / 1_000_000  # 1 µs covers the rounding
 
+    def advance_time(self, time_us: int, now: float) -> None:
+        """Set the cluster's clock forward, unless it has already passed `time_us`."""
+        self._began_us += max(0, time_us - self.time_us(now))
+        self._latest_us = max(time_us, self._latest_us)
+
     def hold_time(self, is_held: bool, now: float) -> None:
         """See `Host.hold_time`."""
         if self._is_time_held and not is_held:

@@ -14,6 +14,8 @@ The first six modules decide what a command does. They do no I/O, so `LocalRoom`
     host_clock.py       stops the cluster's time together with the game's clock
     loop_times.py       finds out why a loop is behind
     loop_log.py         logs each problem of a loop once
+    checkpoints.py      decides when streamed ticks enter the log
+    branches.py         lets a new host continue from a streamed state
     proposer.py         holds the working state, and proposes changes
     backlog.py          limits the uncommitted ticks
     bottleneck.py       finds the disk or the link that holds them up

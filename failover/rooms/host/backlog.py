@@ -49,6 +49,11 @@ class Backlog:
         """The average size of the latest changes, in bytes."""
         return sum(self._sizes) / len(self._sizes)
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether every change is known to be committed."""
+        return not self._pending
+
     def is_full(self, now: float) -> bool:
         """Whether the next change must wait."""
         # The window adapts only on commits, which come too late if a link has suddenly become much slower.

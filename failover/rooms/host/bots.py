@@ -20,6 +20,7 @@ from failover.rooms.host.stalls import off_the_clock
 from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import BotMove, Move
+from failover.rooms.protocol.streamed import StreamedStates
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.actions import match_offers, random_call
 from failover.rooms.rules.calls import OnBug
@@ -40,7 +41,12 @@ _T = TypeVar("_T")
 
 
 async def run_during_matches(
-    schema: Schema, host: Host[RoomView], proposer: CommandRunner, on_bug: OnBug, call: InThread
+    schema: Schema,
+    host: Host[RoomView],
+    proposer: CommandRunner,
+    on_bug: OnBug,
+    call: InThread,
+    streamed: StreamedStates,
 ) -> None:
     """Start `Game.run_on_host` for each match, and cancel it when that match ends."""
     while True:
@@ -49,7 +55,7 @@ async def run_during_matches(
         async with trio.open_nursery() as nursery:
             if phase == "playing":
                 nursery.start_soon(
-                    _run_hook, schema, host, _MatchHost(schema, host, proposer, match, call), on_bug
+                    _run_hook, schema, host, _MatchHost(schema, host, proposer, match, call, streamed), on_bug
                 )
             while (host.state.room.phase, host.state.room.match) == (phase, match):
                 await host.state.rescheduled.wait()
@@ -120,20 +126,28 @@ class _MatchHost:
     """The implementation of `RoomHost` for one match."""
 
     def __init__(
-        self, schema: Schema, host: Host[RoomView], proposer: CommandRunner, match: int, call: InThread
+        self,
+        schema: Schema,
+        host: Host[RoomView],
+        proposer: CommandRunner,
+        match: int,
+        call: InThread,
+        streamed: StreamedStates,
     ) -> None:
         self._schema = schema
         self._host = host
         self._proposer = proposer
         self._match = match
         self._call = call
+        self._streamed = streamed
         self._draws = itertools.count()
         # A turn-based bot may try out moves on several copies at once, and has the time to load each one whole.
         self._cache = StaticCache() if schema.tick_rates else None
 
     @property
     def state(self) -> Any:
-        return self._schema.load_whole(self._host.state.room, cache=self._cache).state
+        room = self._streamed.shown_room(self._host.state.room)
+        return self._schema.load_whole(room, cache=self._cache).state
 
     @property
     def players(self) -> tuple[Player, ...]:
@@ -164,7 +178,7 @@ class _MatchHost:
         return move.result.load(outcome.value)
 
     async def send_random(self, seat: int) -> bool:
-        room = self._host.state.room
+        room = self._streamed.shown_room(self._host.state.room)
         offers = match_offers(self._schema, room, room.players[seat], self._cache)
         if not offers:
             await trio.lowlevel.checkpoint()

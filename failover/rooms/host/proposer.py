@@ -1,8 +1,11 @@
 """Runs commands on the host, and proposes the changes that result.
 
 The host does not wait for one change to be committed before it runs the next command. It works on the state as of
-its last proposal, from which it schedules ticks and timers. Players and bots see only the committed state. The
-working state ends with the host's session, and the next host runs the retried commands again.
+its last proposal, from which it schedules ticks and timers. The working state ends with the host's session, and
+the next host runs the retried commands again.
+
+In a streamed game, ticks and timers change the working state without a proposal, and the players see it at once.
+The next change covers all of them; see `checkpoints`.
 
 A move is applied exactly once because its change is the log entry that answers the request. A timer fires exactly
 once because the change that holds its effects also removes it.
@@ -16,7 +19,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple, Protocol
 
@@ -25,6 +28,8 @@ import trio
 from failover import Host, Request
 from failover.rooms.game import RoomRandom
 from failover.rooms.host import appending
+from failover.rooms.host.branches import adopt_streamed, new_branch
+from failover.rooms.host.checkpoints import Checkpoints
 from failover.rooms.host.draft import Pace
 from failover.rooms.host.guest_presence import GuestPresence
 from failover.rooms.host.host_clock import HostClock
@@ -39,6 +44,7 @@ from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.commands import TICK_S, Command, Presence, encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.streamed import StreamedState, StreamedStates
 from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.protocol.view import RoomView, Signal
 from failover.rooms.rules.migration import migrated
@@ -77,10 +83,20 @@ class Proposer:
 
     Args:
         is_resuming: Whether this host has just opened a saved room, rather than taken over a running one.
+        streamed: The streamed states that this member has received.
+        stream: Shows a state to all players. It returns False instead if this member is about to close.
     """
 
     def __init__(
-        self, schema: Schema, host: Host[RoomView], log: LoopLog, live: LiveSource, *, is_resuming: bool
+        self,
+        schema: Schema,
+        host: Host[RoomView],
+        log: LoopLog,
+        live: LiveSource,
+        *,
+        is_resuming: bool,
+        streamed: StreamedStates,
+        stream: Callable[[StreamedState], bool],
     ) -> None:
         self._schema = schema
         self._host = host
@@ -99,9 +115,13 @@ class Proposer:
         self._draws = itertools.count()
         """Gives each command its own random numbers."""
         self._room = host.state.room
-        """The working state: the room as of the last proposal."""
+        """The working state: the room as of the last proposal or streamed tick."""
         self._encoded = host.state.encoded
-        """The encoding of `_room`, against which the next delta is computed."""
+        """The encoded room as of the last proposal, against which the next delta is computed."""
+        self._encoded_revision = self._room.revision
+        self._streamed = streamed
+        self._stream = stream
+        self._checkpoints = Checkpoints(self._room)
         self._agreed = host.version
         """The cluster's version when the working state was last reset, which selects the encoding."""
         self._last_rejected: int | None = None
@@ -138,17 +158,33 @@ class Proposer:
             if proposal.log_index not in self._host.state.rejected:
                 return proposal.reply
 
-    async def advance(self) -> Proposal | None:
-        """Run the timers and the tick that are due. Propose the change, unless there is none."""
+    async def advance(self, *, is_congested: bool) -> Proposal | None:
+        """Run the timers and the tick that are due. Propose the change, unless there is none or it can wait."""
         async with self._lock:
             await self._catch_up()
             room, answer = self._run(commands.Tick(), None, self._ticker)
             with off_the_clock(self._host):
                 self.log.review(room)
-            if room.revision == self._room.revision and room.time < self._time_entry_deadline():
+            if self._schema.is_streamed and room.revision != self._room.revision:
+                self._stream_tick(room)
+                room = self._room
+            if is_congested:
+                self._checkpoints.postpone(room.time)
+            if room.revision == self._room.revision and room.time < self._entry_deadline():
                 self._reschedule()
                 return None
             return await self._propose_result(room, answer, b"", None)
+
+    @property
+    def is_far_ahead(self) -> bool:
+        """Whether the streamed ticks must wait for the log."""
+        return self._checkpoints.is_far_ahead(self._host.state.room, self._host.time)
+
+    async def log_ticks(self) -> Proposal:
+        """Propose a change that covers all the streamed ticks so far."""
+        async with self._lock:
+            await self._catch_up()
+            return await self._propose(commands.Tick())
 
     async def wait_for(self, index: int) -> None:
         """Wait until the log entry at `index` has been applied."""
@@ -201,7 +237,7 @@ class Proposer:
             await self._propose(commands.Absent(count))
 
     async def _start_from_committed_state(self) -> None:
-        """Replace the working state with the committed one, migrated to this program's rules."""
+        """Replace the working state with the committed one or a safe successor, fitted to this program's rules."""
         if self._may_have_proposed:
             await wait_for_proposals(self._host)
         self._may_have_proposed = True
@@ -210,23 +246,33 @@ class Proposer:
         agreed = self._host.version
         must_stop_clock = self._must_stop_clock and view.room.phase == "playing"
         self._clock.hold(must_stop_clock or view.room.clock.is_stopped)
+        start = adopt_streamed(self._host, self._streamed)
         with off_the_clock(self._host):
-            room = _without_idle_offset(migrated(self._schema, view.room))
+            room = _without_idle_offset(migrated(self._schema, start))
         if must_stop_clock:
             room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False
+        # Bots read the committed state, so it must fit the rules. A new branch alone must not delay the ticks.
+        must_wait = room is not start or not self._schema.is_streamed
+        branch = new_branch(self._host) if self._schema.is_streamed else b""
+        if room.branch != branch:
+            room = replace(room, branch=branch)
         encoded = view.encoded
         # A delta names its base by revision, so another encoding of the same room needs a new revision too.
         if room is not view.room or self._encode(room, agreed) != encoded:
-            room = replace(room, revision=view.room.revision + 1)
+            room = replace(room, revision=start.revision + 1)
             encoded = self._encode(room, agreed)
             if view.room.version:
                 change = encode_change(view.room.revision, view.encoded, encoded, b"")
             else:  # a room's first change holds all of it, and depends on nothing earlier in the log
                 change = encode_change(None, b"", encoded, b"")
-            await self.wait_for(await self._append(change, None))
+            index = await self._append(change, None)
+            if must_wait:
+                await self.wait_for(index)
         self._room = room
         self._encoded = encoded
+        self._encoded_revision = room.revision
+        self._checkpoints = Checkpoints(room)
         self._last_rejected = view.last_rejected
         self._agreed = agreed
         self._reschedule()
@@ -238,6 +284,8 @@ class Proposer:
         self, command: Command, request: Request | None = None, sender: bytes | None = None
     ) -> Proposal:
         """Run a command for `sender` or the host, and propose its change."""
+        if self._checkpoints.events and isinstance(command, commands.Members | commands.Enter):
+            await self._propose(commands.Tick())  # a player gets all the events of the change in which they arrive
         room, answer = self._run(command, sender)
         return await self._propose_result(room, answer, record_of(command, answer), request)
 
@@ -261,18 +309,30 @@ class Proposer:
         self._served_at[sender] = trio.current_time()
         return result
 
+    def _stream_tick(self, room: RoomState) -> None:
+        if room.inputs != self._room.inputs:
+            room = replace(room, input_revision=room.revision)
+        is_streamed = self._ticker.last_run in self._schema.streamed_ticks
+        state = self._checkpoints.record_tick(self._room, room, is_streamed=is_streamed)
+        self._room = room
+        with self.log.timing_work():
+            if not self._stream(state):
+                self._checkpoints.force()
+
     async def _propose_result(
         self, room: RoomState, answer: Answer, moves: object, request: Request | None
     ) -> Proposal:
-        room = _without_idle_offset(room)
+        room = _without_idle_offset(self._checkpoints.with_events(self._room, room))
         reply = answer.encode()
         with self.log.timing_work():
             encoded = self._encode(room, self._agreed)
-            change = encode_change(self._room.revision, self._encoded, encoded, reply, moves)
+            change = encode_change(self._encoded_revision, self._encoded, encoded, reply, moves)
         index = await self._append(change, request)
         # Only now, because a task that is canceled while it appends must leave the working state as it was.
+        self._checkpoints.record_change(self._room, room)
         self._room = room
         self._encoded = encoded
+        self._encoded_revision = room.revision
         self._reschedule()
         if room.match:
             with self.log.timing_work():
@@ -282,13 +342,15 @@ class Proposer:
     def _reschedule(self) -> None:
         self._clock.hold(self._room.clock.is_stopped)
         self._ticker.follow(self._room)
-        deadline = min(self._ticker.next_call(self._room), self._time_entry_deadline())
+        deadline = min(self._ticker.next_call(self._room), self._entry_deadline())
         if deadline < self.deadline:
             self.rescheduled.notify()
         self.deadline = deadline
 
-    def _time_entry_deadline(self) -> float:
-        """Return when the log needs another entry only to record the time; see `TICK_S`."""
+    def _entry_deadline(self) -> float:
+        """Return when the log needs another entry for the streamed ticks, or to record the time; see `TICK_S`."""
+        if self._checkpoints.deadline < math.inf:
+            return self._checkpoints.deadline
         has_clocked_model = self._schema.clocked and self._room.phase == "playing"
         is_waiting = self._room.timers or self._ticker.watches_time or has_clocked_model
         if not is_waiting or self._room.clock.is_stopped:

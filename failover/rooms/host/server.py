@@ -9,6 +9,7 @@ import trio
 from failover import Host, WrongVersion
 from failover.rooms.host.bots import InThread, run_during_matches
 from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.protocol.streamed import StreamedStates
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
@@ -24,6 +25,7 @@ async def serve(
     on_misfit: Callable[[WrongVersion], None],
     on_bug: OnBug,
     call: InThread,
+    streamed: StreamedStates,
 ) -> None:
     """Run the host's side of a room until this member stops being the host.
 
@@ -38,7 +40,7 @@ async def serve(
         nursery.start_soon(_watch_presence, proposer)
         for task in tasks:
             nursery.start_soon(task)
-        nursery.start_soon(run_during_matches, schema, host, proposer, on_bug, call)
+        nursery.start_soon(run_during_matches, schema, host, proposer, on_bug, call, streamed)
         async for request in host.requests():
             await proposer.answer(request)
 

@@ -1,7 +1,7 @@
 """Schedules a game's `@tick` methods.
 
 The schedule is not replicated. A tick exists only as the change that it has caused, so a new host simply continues
-from the committed state, and has no missed ticks to make up.
+from the state, and has no missed ticks to make up.
 """
 
 from __future__ import annotations
@@ -54,6 +54,8 @@ class Ticker:
         self._rates = schema.tick_rates
         self._loops: list[_Loop] = []
         self._stage: int | None = None
+        self.last_run: str | None = None
+        """The method that the latest `run_next` has called, if any."""
 
     def follow(self, room: RoomState) -> None:
         """Start or end the loops if a match has started or ended. Call this with each new state."""
@@ -93,9 +95,11 @@ class Ticker:
 
     def run_next(self, draft: Draft) -> None:
         """Run one tick, if any is due."""
+        self.last_run = None
         if not self.is_due(draft.room, draft.time):
             return
         loop = self._next_loop()
+        self.last_run = loop.name
         overdue = int((draft.time - loop.deadline) / loop.dt)
         if overdue > CATCH_UP_MAX:
             loop.count += overdue - CATCH_UP_MAX

@@ -7,6 +7,7 @@ from typing import NoReturn
 import trio
 
 from failover import Host
+from failover.rooms.host import checkpoints
 from failover.rooms.host.backlog import Backlog
 from failover.rooms.host.bottleneck import Bottleneck
 from failover.rooms.host.proposer import Proposer
@@ -25,7 +26,10 @@ REST_SHARE = 0.1
 async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer) -> NoReturn:
     """Run the ticks and timers of the proposer's working state."""
     backlog = Backlog()
-    bottleneck = Bottleneck(host, backlog, sum(schema.tick_rates.values()))
+    changes_per_s = sum(schema.tick_rates.values())
+    if schema.is_streamed:
+        changes_per_s = min(changes_per_s, 1 / checkpoints.INTERVAL_S)
+    bottleneck = Bottleneck(host, backlog, changes_per_s)
     stragglers = Stragglers(host)
     while True:
         while (delay_s := proposer.deadline - host.time) > 0:
@@ -33,11 +37,13 @@ async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer) ->
                 await proposer.rescheduled.wait()
         began = trio.current_time()
         backlog.record_commits(host.state.index, began)
-        if backlog.is_full(began):
-            await _wait_for_commits(host, proposer, backlog, bottleneck)
+        is_congested = backlog.is_full(began)
+        must_wait = proposer.is_far_ahead if schema.is_streamed else is_congested
+        if must_wait:
+            await _wait_for_commit(proposer, backlog, bottleneck)
             proposer.log.on_throttled(trio.current_time() - began, bottleneck.explain)
             continue
-        proposal = await proposer.advance()
+        proposal = await proposer.advance(is_congested=is_congested)
         if proposal is not None:
             backlog.add(proposal.log_index, proposal.size, trio.current_time())
             if schema.tick_rates:
@@ -47,10 +53,9 @@ async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer) ->
             await trio.sleep(min(max(rest_s, REST_MIN_S), REST_MAX_S))
 
 
-async def _wait_for_commits(
-    host: Host[RoomView], proposer: Proposer, backlog: Backlog, bottleneck: Bottleneck
-) -> None:
-    while backlog.is_full(trio.current_time()):
-        with bottleneck.sample(), trio.move_on_after(SAMPLE_S):
-            await proposer.wait_for(backlog.oldest_index)
-        backlog.record_commits(host.state.index, trio.current_time())
+async def _wait_for_commit(proposer: Proposer, backlog: Backlog, bottleneck: Bottleneck) -> None:
+    if backlog.is_empty:  # the streamed ticks have not been proposed, or only as part of a move
+        proposal = await proposer.log_ticks()
+        backlog.add(proposal.log_index, proposal.size, trio.current_time())
+    with bottleneck.sample(), trio.move_on_after(SAMPLE_S):
+        await proposer.wait_for(backlog.oldest_index)

@@ -85,15 +85,19 @@ class Reader:
         self.frame = Frame(schema, RoomState(), None)
         self.cache = StaticCache(samples=bool(schema.tick_rates) and _shows_whole_state(schema.game))
         self.run = 0
+        self.serial = 0
         self._events: deque[tuple[int, RoomEvent]] = deque(maxlen=EVENTS_MAX)
         """Each event with the `RoomState.stage` that it begins, or 0 if it begins none."""
         self._has_changed = self._has_warned = False
 
-    def advance(self, room: RoomState, me: bytes, run: int = 0) -> None:
-        """Show a state if it is later. Revisions are comparable only between states with the same `run`."""
-        shown = self.frame.room
-        if (run, room.revision) <= (self.run, shown.revision):
+    def advance(self, room: RoomState, me: bytes, run: int = 0, serial: int | None = None) -> None:
+        """Show a state if it is later. See `Published` for the numbers. The default serial is the revision."""
+        if serial is None:
+            serial = room.revision
+        if serial <= self.serial:
             return
+        self.serial = serial
+        shown = self.frame.room
         stage = shown.stage
         for event in events_between(shown, room, me):
             if isinstance(event, PhaseChanged):

@@ -9,12 +9,22 @@ from __future__ import annotations
 import enum
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import NoReturn
 
 import trio
 
 import failover
-from failover import Closed, FailoverError, Member, MemberId, NotAdmitted, OutcomeUnknown, WrongVersion
+from failover import (
+    Closed,
+    FailoverError,
+    MalformedBytes,
+    Member,
+    MemberId,
+    NotAdmitted,
+    OutcomeUnknown,
+    WrongVersion,
+)
 from failover.rooms.events import MoveRejected, MovesDiscarded
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.connectivity import Connectivity
@@ -30,9 +40,11 @@ from failover.rooms.player.seat_requests import SeatRequests
 from failover.rooms.protocol.commands import Tick, WatcherTick
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.play import count_discarded
+from failover.rooms.protocol.streamed import StreamedState, StreamedStates, parse_streamed_untrusted
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import Schema
+from failover.rooms.stream.receiver import StateReceiver
 
 ENTRY_RETRY_S = 0.05
 REJOIN_PAUSE_S = 1.0
@@ -68,6 +80,9 @@ class Link:
         self.outbox = Outbox(self.notifier)
         self.inbox = Inbox()
         self.publisher = Publisher(schema, self.notifier, clock)
+        self.streamed = StreamedStates()
+        self.is_closing = False
+        """Whether this member, if it is the host, must commit each tick instead of streaming it."""
         self.live = LiveValues(self.notifier.run_soon)
         self.connectivity = Connectivity(self.notifier, continue_after_s)
         self.invitation = RoomInvitation(schema.game, self.notifier)
@@ -164,6 +179,22 @@ class Link:
         if waiting.cancelled_caught and self._run == run:
             self.connectivity.on_slow_rejoin()
 
+    def show_streamed(self, state: StreamedState) -> None:
+        """Handle the host's latest streamed state."""
+        if self.state is LinkState.ENTERED:
+            self.streamed.add(state, self._member.state.room)
+            self._publish()
+
+    async def stop_streaming(self) -> None:
+        """If this member is the host, wait until every tick that the players have seen is committed."""
+        self.is_closing = True
+        member = self._member
+        await self.notifier.wait_until(
+            lambda: (
+                not member.is_host or self.connectivity.paused or not self.streamed.shown_over(member.state.room)
+            )
+        )
+
     def close(self, reason: str) -> list[str]:
         """Emit `RoomClosed` unless that has been done, and fail the pending calls. Return their names."""
         self.outbox.abandon_request()
@@ -194,7 +225,7 @@ class Link:
         if self.misfit is None:
             self.state = LinkState.ENTERED
         self._nursery.start_soon(self._publish_changes)
-        self._nursery.start_soon(self.live.run, self._member)
+        self._nursery.start_soon(self.live.run, self._member, StateReceiver(self._member, self._on_streamed))
         if self._has_ticks:
             self._nursery.start_soon(report_lag, self._member, self.notifier)
         await self.outbox.run(self._member, arrival_match, self._publish)
@@ -204,12 +235,16 @@ class Link:
             self._publish()
             await self._member.state.changed.wait()
 
+    def _on_streamed(self, data: bytes) -> None:
+        with suppress(MalformedBytes):  # this is like a lost datagram
+            self.show_streamed(parse_streamed_untrusted(data))
+
     def _publish(self) -> None:
         room = self._member.state.room
         self.guest_url.on_code(room.guest_code)
         self.live.forget_disconnected(room)
         try:
-            self.publisher.publish(room, self._run)
+            self.publisher.publish(room, self._run, self.streamed.shown_over(room))
         except WrongVersion as error:
             self.on_misfit(error)
 

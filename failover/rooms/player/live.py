@@ -15,6 +15,7 @@ import trio
 from failover import Closed, Member
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView, Signal
+from failover.rooms.stream.receiver import StateReceiver
 
 KEY_SIZE = 16
 INTERVAL_S = 0.01
@@ -57,10 +58,10 @@ class LiveValues:
             if not player.is_connected and player.id in self._received:
                 self._received[player.id] = self._received[player.id][:KEY_SIZE]
 
-    async def run(self, member: Member[RoomView]) -> None:
+    async def run(self, member: Member[RoomView], receiver: StateReceiver) -> None:
         """Send and receive values until the member stops."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._receive, member)
+            nursery.start_soon(self._receive, member, receiver)
             with suppress(Closed):
                 await self._send(member)
 
@@ -79,8 +80,11 @@ class LiveValues:
             sent_at = trio.current_time()
             member.send_unreliable(member.new_key() + self._own, "all")
 
-    async def _receive(self, member: Member[RoomView]) -> None:
-        async for sender, _, _, message in member.unreliable():
+    async def _receive(self, member: Member[RoomView], receiver: StateReceiver) -> None:
+        async for sender, epoch, is_from_host, message in member.unreliable():
+            if is_from_host:
+                receiver.on_message(sender, epoch, message)
+                continue
             if sender not in self._received:
                 self._received = {key: each for key, each in self._received.items() if member.state.room.find(key)}
             if message[:KEY_SIZE] > self._received.get(sender, b"")[:KEY_SIZE]:

@@ -57,9 +57,10 @@ class Notifier:
         """Report a failed call, both as an event and through its reply."""
         self.queue(MoveRejected(name, str(error)))
         reply.set_exception(error)
-        self._wake_reader()
+        self.wake_reader()
 
-    def _wake_reader(self) -> None:
+    def wake_reader(self) -> None:
+        """Complete the future of `next_change`."""
         with self._waiter_lock:
             waiter = self._waiter
             self._waiter = None
@@ -73,7 +74,7 @@ class Notifier:
         if event is not None:
             self.queue(event)
         self.changed.notify()
-        self._wake_reader()
+        self.wake_reader()
 
     def announce(self, event: RoomEvent) -> None:
         """Like `notify`, for an event that the player must see even if the program does not poll."""

@@ -1,8 +1,9 @@
-"""Publishes the room's committed state to the player's threads."""
+"""Publishes the room's state to the player's threads: the committed one, with any newer streamed tick."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import NamedTuple
 
 from failover.logs import player_logger
@@ -11,6 +12,8 @@ from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.pacing import Pacer
 from failover.rooms.protocol.commands import TICK_S
 from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.streamed import StreamedState, logged_fields
+from failover.rooms.protocol.view import Signal
 from failover.rooms.rules.schema import Schema
 
 log = player_logger()
@@ -27,6 +30,8 @@ class Published(NamedTuple):
     """The local time at which the state was published."""
     run: int
     """Which of the link's members had the state, from 1. Their histories can differ, with unrelated revisions."""
+    serial: int
+    """Increases with each state that needs a redraw. A streamed tick does not change `room.revision`."""
 
 
 class Publisher:
@@ -38,6 +43,10 @@ class Publisher:
         self._clock = clock
         self.latest: Published | None = None
         """None until the player has entered the room. It keeps its value while the member is reopened."""
+        self.changed = Signal()
+        """Notified whenever `latest` changes. A streamed tick wakes no task that waits on the notifier."""
+        self._committed: RoomState | None = None
+        self._streamed: StreamedState | None = None
         self._fit = FitCheck(schema)
         self._pacer = Pacer()
         self._held: tuple[Published, float] | None = None
@@ -52,7 +61,7 @@ class Publisher:
                 return previous
         return self.latest
 
-    def spread(self, shown: RoomState) -> Published | None:
+    def spread(self, shown_serial: int) -> Published | None:
         """Like `paced`, while states arrive only during the pauses of `CatchUp`, so that their times mean nothing.
 
         A state that misses one pause arrives together with the next. This keeps the second for the next frame.
@@ -62,26 +71,46 @@ class Publisher:
         if latest is None or held is None or self._clock() - latest.arrived_at > SPREAD_MAX_S:
             return latest
         previous, _ = held
-        if previous.run == latest.run and previous.room.revision > shown.revision:
+        if previous.run == latest.run and previous.serial > shown_serial:
             return previous
         return latest
 
-    def publish(self, room: RoomState, run: int) -> None:
+    def publish(self, committed: RoomState, run: int, streamed: StreamedState | None = None) -> None:
         """Show a state. Raises WrongVersion instead if it was written by rules that differ too much."""
-        previous = self.latest
-        if previous is not None and previous.room is room:
+        if committed is self._committed and streamed is self._streamed:
             return
+        room = committed if streamed is None else streamed.over(committed)
         self._fit.check(room)
+        previous = self.latest
         had_events = previous is not None and previous.room.event_count > 0
         if room.is_legacy and room.event_count and not had_events:
             log.warning("ctx.emit has no effect until every player has opened this room with the newer library")
+        is_commit = previous is None or previous.room.revision != room.revision or previous.run != run
         now = self._clock()
-        if self._schema.tick_rates and previous is not None:
-            self._held = previous, self._pacer.schedule(room.time, now)
-        self.latest = Published(room, now, run)
-        # A tick that only advances the clock must not cause a redraw.
-        if previous is None or previous.room.revision != room.revision or previous.run != run:
-            self._notifier.notify()
+        if previous is None:
+            self.latest = Published(room, now, run, 1)
+        elif previous.run == run and self._is_streamed_tick(streamed or committed):
+            # The log is catching up with the view, which needs a redraw only for events, players and the like.
+            has_changed = logged_fields(room) != logged_fields(previous.room)
+            room = replace(room, time=previous.room.time)
+            self.latest = Published(room, previous.arrived_at, run, previous.serial + has_changed)
+        else:
+            if self._schema.tick_rates:
+                self._held = previous, self._pacer.schedule(room.time, now)
+            has_changed = is_commit or streamed is not None  # otherwise, an entry has only advanced the clock
+            self.latest = Published(room, now, run, previous.serial + has_changed)
+        self._committed = committed
+        self._streamed = streamed
+        self.changed.notify()
+        if is_commit:
+            self._notifier.changed.notify()
+        if previous is None or previous.serial != self.latest.serial:
+            self._notifier.wake_reader()
+
+    def _is_streamed_tick(self, state: StreamedState | RoomState) -> bool:
+        """Return whether a state belongs to the streamed tick that is being shown."""
+        shown = self._streamed
+        return shown is not None and (shown.branch, shown.revision) == (state.branch, state.revision)
 
     def room_time(self) -> float:
         """Estimate the room's clock. It stops without a host, so the estimate stops once a tick is overdue."""

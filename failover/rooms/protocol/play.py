@@ -91,6 +91,8 @@ def is_play(before: RoomState, after: RoomState, *, is_requested: bool) -> bool:
         return True
     if before.guests.keys() != after.guests.keys() or before.inputs != after.inputs:
         return True
+    if after.input_revision > before.input_revision:
+        return True
     return is_requested and _choices(before) != _choices(after)
 
 

@@ -72,6 +72,9 @@ FIELDS = (
     Field("clock_revision", "0.5.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
     # `Game.version`, while the room's `version` locks older libraries out; see `changes.encode_room`.
     Field("game_version", "0.5.0", Carrier.EXTRAS, OlderHost.REFUSES, OlderHost.REFUSES),
+    # A host that streams locks older libraries out, and any other clears the branch before they can host again.
+    Field("branch", "0.5.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
+    Field("input_revision", "0.5.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
 )
 """The extras are encoded in this order, so add new rows at the end."""
 

@@ -155,6 +155,10 @@ class RoomState:
     """In the order in which they first had their seats."""
     constants: bytes = b""
     """What the names of the constants in `game` stood for on the host that wrote it, if that host recorded it."""
+    branch: bytes = b""
+    """Identifies the line of streamed states to which this one belongs, if the host streams; see `streamed`."""
+    input_revision: int = 0
+    """The last streamed tick that changed `inputs`. Those can return to their old values within one change."""
 
     @property
     def stage(self) -> int:

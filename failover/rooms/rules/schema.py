@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 from failover import MalformedBytes, UsageError
 from failover.node.recovery.outage_watch import check_delay
-from failover.rooms.game import DURING_MATCH, ROLE, TICK_RATE, Game, Player
+from failover.rooms.game import DURING_MATCH, IS_STREAMED, ROLE, TICK_RATE, Game, Player
 from failover.rooms.objects.clocks import using_clock
 from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.objects.variables import WholeState
@@ -149,6 +149,8 @@ class Schema:
                 self.methods[getattr(function, ROLE)][name] = Method(name, function, is_legacy)
             if hasattr(function, DURING_MATCH) and self.lobby is None:
                 raise UsageError(f"{self.qualified(name)} is a lobby move, so {_LOBBY_NEEDED}")
+        self.streamed_ticks = {name for name in self.tick_rates if getattr(getattr(kind, name), IS_STREAMED)}
+        self.is_streamed = bool(self.streamed_ticks)
         if self.lobby is not None:
             self.store_lobby(RoomState(), _new_lobby(kind))
 
@@ -158,7 +160,7 @@ class Schema:
 
         Add a condition here for each new API that changes the stored or sent bytes.
         """
-        if isinstance(self.state, ObjectStore) and self.state.needs_new_format:
+        if self.is_streamed or (isinstance(self.state, ObjectStore) and self.state.needs_new_format):
             return FIELDS_VERSION
         return PROTOCOL_VERSION
 

@@ -15,8 +15,10 @@ from failover.rooms.host.server import serve
 from failover.rooms.host.timekeeper import keep_time
 from failover.rooms.legacy.proposer import LegacyProposer, needs_legacy_proposer
 from failover.rooms.player.link import Link
+from failover.rooms.protocol.streamed import StreamedState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session.options import RoomOptions
+from failover.rooms.stream.sender import StateSender
 
 
 async def open_room_member(
@@ -50,13 +52,29 @@ async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) ->
     runtime = options.runtime
     log = LoopLog(options.schema, runtime.on_bug, partial(runtime.log_problem, logging.WARNING), link.call_counts)
     live = partial(link.live.latest, host.id)
-    proposer = Proposer(options.schema, host, log, live, is_resuming=link.publisher.latest is None)
+    sender = StateSender(host)
+
+    def stream(state: StreamedState) -> bool:
+        if link.is_closing:
+            return False
+        sender.send(state.encode())
+        link.show_streamed(state)
+        return True
+
+    is_resuming = link.publisher.latest is None
+    proposer = Proposer(
+        options.schema, host, log, live, is_resuming=is_resuming, streamed=link.streamed, stream=stream
+    )
     runner: CommandRunner = proposer
     tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]
+    if options.schema.is_streamed:
+        tasks.append(sender.run)
     if needs_legacy_proposer(host):
         legacy = LegacyProposer(host, proposer)
         runner = legacy
         tasks.append(legacy.keep_time)
     if options.own_server is not None:
         tasks.append(partial(options.own_server.serve, link, host, proposer))
-    await serve(options.schema, host, runner, tasks, link.on_misfit, runtime.on_bug, runtime.run_in_thread)
+    await serve(
+        options.schema, host, runner, tasks, link.on_misfit, runtime.on_bug, runtime.run_in_thread, link.streamed
+    )

@@ -271,6 +271,7 @@ class Session:
             await self._options.own_server.finish()
         with trio.move_on_after(CLOSE_TIMEOUT_S):
             await link.notifier.wait_until(lambda: link.outbox.is_empty or link.connectivity.paused)
+            await link.stop_streaming()
         should_leave = departure.should_leave(self._options.schema, link, wants_to_leave=self._wants_to_leave)
         if should_leave and self._may_leave and await departure.leave(member):
             self.state = SessionState.LEFT

@@ -21,8 +21,8 @@ ORDERS = {
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
-    "failover.rooms": "game events threads reply failures codes values objects protocol rules player room host"
-    " legacy machine guests saved session tryout opening local __init__",
+    "failover.rooms": "game events threads reply failures codes values objects protocol rules stream player room"
+    " host legacy machine guests saved session tryout opening local __init__",
     "failover.hosting": "world period addresses locator availability coordinator handle opening __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",

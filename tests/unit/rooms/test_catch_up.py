@@ -98,7 +98,7 @@ def test_two_states_from_one_pause_are_shown_in_two_frames_unless_they_are_old()
     shown, first, second = (RoomState(revision=number, version=1) for number in (1, 2, 3))
     for state in (shown, first, second):
         publisher.publish(state, run=1)
-    assert publisher.spread(shown).room is first
-    assert publisher.spread(first).room is second
+    assert publisher.spread(1).room is first
+    assert publisher.spread(2).room is second
     clock.return_value = 1.0
-    assert publisher.spread(shown).room is second
+    assert publisher.spread(1).room is second

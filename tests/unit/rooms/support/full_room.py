@@ -19,4 +19,6 @@ def with_later_fields(room):
         former_phones=(FormerPhone(b"Gil", Guest(b"first token", "10.0.0.1", 1.0, 0)),),
         public_id=public_id_for(b"Ada"),
         constants=b"cards",
+        branch=b"branch",
+        input_revision=3,
     )
