@@ -1,4 +1,4 @@
-"""Measures a `@tick(60)` loop beside a plain UDP server, with three players and 100 moving objects.
+"""Measures a 60 Hz loop beside a plain UDP server, with three players and 100 moving objects.
 
 The plain server also runs with `share_hosting`. States and latencies are those of the two players who do not
 host. All servers get the same seeds, so their links stall equally often. The link emulator would distort a
@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import statistics
 import time
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from failover.net.link_profiles import find_profile
 from tests.support.waiting import DEADLINE_S
 from tests.system.support.children import Child, ChildFailed
 from tests.tools.benchmarks import loop_players
@@ -22,8 +22,17 @@ from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.loop_players import FRAME_S, PLAYERS, RATE
 from tests.tools.benchmarks.report import Row, at_least, at_most
 
+LABELS = {
+    "plain": "plain server",
+    "room": "room",
+    "moves": "room with moves",
+    "unstreamed": "room without stream",
+    "hosting": "share_hosting",
+}
+STATES_GOALS = {"room": at_least(0.97), "unstreamed": at_least(0.9)}
+LATENCY_GOALS = {"room": at_most(1.2), "moves": at_most(1.2), "hosting": at_most(1.1)}
 WARM_UP_S = 1.0
-SLOW_SYNC_S = 0.02
+SLOW_SYNC_S = 0.022
 KILL_AFTER_S = 0.5
 AFTER_KILL_S = 1.5
 MIGRATION_GOAL_MS = 300
@@ -44,37 +53,33 @@ class Migration:
 def loop(bench: Bench) -> list[Row]:
     """Measure steady play on each link, and then a slow disk and a killed host on the first."""
     links = [bench.link] if bench.link else ["office", "hotspot"]
-    rows = [row for link in links for row in _compare(bench, link)]
-    link = links[0]
-    bench.say("loop: a slow disk, and a killed host")
-    rate = min(each["ticks_per_s"] for each in _play(bench, link, sync_s=SLOW_SYNC_S))
-    standstills = [_standstill_ms(bench, link, number) for number in range(bench.sizes.departures)]
-    return [
-        *rows,
-        Row(name=f"{link}: ticks with a 20 ms disk", value=rate, unit="/s", goal=at_least(0.99 * RATE)),
-        Row(name=f"{link}: standstill after kill -9, p50", value=statistics.median(standstills), unit="ms"),
-        Row(name=f"{link}: standstill after kill -9, worst", value=max(standstills), unit="ms"),
-        *_migration_rows(bench, link),
-    ]
+    first, *others = links
+    rows = _compare(bench, first, with_slow_disk=True)
+    for link in others:
+        rows += _compare(bench, link, with_slow_disk=False)
+    return [*rows, *_kill_rows(bench, first), *_migration_rows(bench, first)]
 
 
-def _compare(bench: Bench, link: str) -> list[Row]:
+def _compare(bench: Bench, link: str, *, with_slow_disk: bool) -> list[Row]:
     bench.say(f"loop: three players on {link}")
-    _, *plain = _play(bench, link, kind="plain")
-    _, *hosting = _play(bench, link, kind="hosting")
-    _, *room = _play(bench, link)
-    allowance_ms = 1000 * (2 * sum(find_profile(link).delay_s) + 1 / RATE)  # a round trip and a frame
-    rows = [
-        ("states drawn, plain server", _states(plain), "/s", None),
-        ("states drawn, room", _states(room), "/s", None),
-        ("states drawn, room to plain", _states(room) / _states(plain), "x", at_least(0.9)),
-        ("states drawn, share_hosting", _states(hosting), "/s", None),
-        ("input to view, plain server", _latency_ms(plain), "ms", None),
-        ("input to view, room", _latency_ms(room), "ms", None),
-        ("input to view, difference", _latency_ms(room) - _latency_ms(plain), "ms", at_most(allowance_ms)),
-        ("input to view, share_hosting", _latency_ms(hosting), "ms", None),
-        ("input to view, share_hosting to plain", _latency_ms(hosting) / _latency_ms(plain), "x", at_most(1.1)),
-    ]
+    results = {kind: _play(bench, link, kind=kind)[1:] for kind in LABELS}
+    plain = results["plain"]
+    rows: list[tuple[str, float, str, str | None]] = []
+    for kind, label in LABELS.items():
+        states = _states(results[kind])
+        latency_ms = _latency_ms(results[kind])
+        rows.append((f"states drawn, {label}", states, "/s", None))
+        rows.append((f"input to view, {label}", latency_ms, "ms", None))
+        if kind != "plain":
+            latency_ratio = latency_ms / _latency_ms(plain)
+            rows.append((f"states drawn, {label} to plain", states / _states(plain), "x", STATES_GOALS.get(kind)))
+            rows.append((f"input to view, {label} to plain", latency_ratio, "x", LATENCY_GOALS.get(kind)))
+    if with_slow_disk:
+        _, *slow = _play(bench, link, sync_s=SLOW_SYNC_S)
+        rate = min(each["ticks_per_s"] for each in slow)
+        added_ms = _latency_ms(slow) - _latency_ms(results["room"])
+        rows.append(("ticks with a 22 ms disk", rate, "/s", at_least(0.99 * RATE)))
+        rows.append(("input lag that a 22 ms disk adds", added_ms, "ms", None))
     return [Row(name=f"{link}: {name}", value=value, unit=unit, goal=goal) for name, value, unit, goal in rows]
 
 
@@ -125,13 +130,36 @@ def _play(bench: Bench, link: str, **options: Any) -> list[dict[str, Any]]:
     raise ChildFailed(f"the host moved in each of {ATTEMPTS} runs on {link}; use an idle computer")
 
 
-def _standstill_ms(bench: Bench, link: str, number: int) -> float:
-    """Return the longest time for which either survivor drew the same state."""
-    with _party(bench, link) as players:
+def _kill_rows(bench: Bench, link: str) -> list[Row]:
+    bench.say("loop: a killed host")
+    figures = defaultdict(list)
+    for number in range(bench.sizes.departures):
+        for kind in ("room", "unstreamed"):
+            survivors = _kill_host(bench, link, kind, number)
+            undone_ticks = max(each["undone_ticks"] for each in survivors)
+            figures[f"{LABELS[kind]}, standstill"].append(1000 * max(each["standstill_s"] for each in survivors))
+            if kind == "room":
+                figures["room, rollback"].append(1000 * undone_ticks / RATE)
+            else:
+                assert not undone_ticks, "a committed tick was undone"
+    return _summarize_kills(link, figures)
+
+
+def _summarize_kills(link: str, figures: Mapping[str, list[float]], goal: str | None = None) -> list[Row]:
+    return [
+        Row(name=f"{link}: {name} after kill -9, {label}", value=pick(values), unit="ms", goal=goal)
+        for name, values in figures.items()
+        for label, pick in (("p50", statistics.median), ("worst", max))
+    ]
+
+
+def _kill_host(bench: Bench, link: str, kind: str, number: int) -> list[dict[str, Any]]:
+    """Return the survivors' results."""
+    with _party(bench, link, kind=kind) as players:
         requests = [(player, player.send("play", duration_s=KILL_AFTER_S + AFTER_KILL_S)) for player in players]
         _wait_before_kill(number)
         players[0].kill()
-        return 1000 * max(float(player.wait(request)["standstill_s"]) for player, request in requests[1:])
+        return [player.wait(request) for player, request in requests[1:]]
 
 
 def _wait_before_kill(number: int) -> None:
@@ -142,15 +170,11 @@ def _migration_rows(bench: Bench, link: str) -> list[Row]:
     bench.say("loop: a killed host with share_hosting")
     migrations = [_migrate(bench, link, number) for number in range(bench.sizes.departures)]
     figures = {
-        "play resumes": [each.resumed_ms for each in migrations],
-        "rollback": [each.rollback_ms for each in migrations],
+        "share_hosting, play resumes": [each.resumed_ms for each in migrations],
+        "share_hosting, rollback": [each.rollback_ms for each in migrations],
     }
     goal = at_most(MIGRATION_GOAL_MS) if link == "office" else None
-    return [
-        Row(name=f"{link}: share_hosting, {name} after kill -9, {label}", value=pick(values), unit="ms", goal=goal)
-        for name, values in figures.items()
-        for label, pick in (("p50", statistics.median), ("worst", max))
-    ]
+    return _summarize_kills(link, figures, goal)
 
 
 def _migrate(bench: Bench, link: str, number: int) -> Migration:

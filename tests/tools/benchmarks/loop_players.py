@@ -6,6 +6,7 @@ server, and a background thread does the networking.
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import pickle
@@ -27,7 +28,7 @@ from failover.net.addresses import Address
 from failover.net.diagnostics.faulty_transport import FaultyTransport
 from failover.net.sockets import UdpTransport
 from failover.raft.effects import Write
-from failover.rooms import Game, GameContext, create_room, join_room, tick
+from failover.rooms import Game, GameContext, create_room, join_room, move, tick
 from failover.storage.sqlite import SqliteStorage
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.parentage import die_with_parent
@@ -35,6 +36,7 @@ from tests.system.support.parentage import die_with_parent
 PLAYERS = 3
 BALLS = 100
 RATE = 60
+MOVES_PER_S = 5
 FRAME_S = 1 / 59.5
 """The frames drift against the ticks, as on a real display. Otherwise, their initial phase would decide a run."""
 FRAGMENT_SIZE = 1400
@@ -80,6 +82,16 @@ class Bounce(Game[World]):
     def setup(self, ctx: GameContext) -> World:
         return World()
 
+    @tick(RATE, stream=True)
+    def update(self, world: World, ctx: GameContext, dt: float) -> None:
+        world.update(ctx.live, dt)
+
+    @move
+    def kick(self, world: World, ctx: GameContext) -> None:
+        world.balls[ctx.player.seat].dx *= -1
+
+
+class UnstreamedBounce(Bounce):
     @tick(RATE)
     def update(self, world: World, ctx: GameContext, dt: float) -> None:
         world.update(ctx.live, dt)
@@ -105,6 +117,15 @@ class RoomPlayer:
         self._room.publish(value)
         self._room.poll()
         return self._room.view
+
+
+class MovingPlayer(RoomPlayer):
+    """Also sends `MOVES_PER_S` moves a second."""
+
+    def frame(self, value: int) -> Any:
+        if value % (RATE // MOVES_PER_S) == 1:
+            self._room.send(Bounce.kick)
+        return super().frame(value)
 
 
 def fragments_of(ticks: int, state: bytes) -> list[bytes]:
@@ -286,13 +307,13 @@ def play(player: RoomPlayer | PlainPlayer, seat: int, duration_s: float) -> dict
             ticks.append(world.ticks)
             changed_at = now
         latencies += [frame - sent for sent in range(len(latencies) + 1, world.inputs[seat] + 1)]
-    assert isinstance(player, HostingPlayer) or ticks == sorted(ticks), "a tick was undone"
     took_s = time.monotonic() - began
     return {
         "states_per_s": len(ticks) / took_s,
         "ticks_per_s": (ticks[-1] - ticks[0] + 1) / took_s,
         "latency_frames": latencies,
         "standstill_s": standstill_s,
+        "undone_ticks": max([0, *(earlier - later for earlier, later in itertools.pairwise(ticks))]),
         "has_migrated": isinstance(player, HostingPlayer) and player.servers_started != int(seat == 0),
     }
 
@@ -311,7 +332,13 @@ def _run(*, kind: str, seat: int, folder: str, ticket: str, link: str, seed: int
     os.environ["FAILOVER_ROOMS"] = folder
     if sync_s:
         _slow_down_disk(sync_s)
-    classes = {"room": RoomPlayer, "plain": PlainPlayer, "hosting": HostingPlayer}
+    classes: dict[str, Callable[..., Any]] = {
+        "room": RoomPlayer,
+        "moves": MovingPlayer,
+        "unstreamed": partial(RoomPlayer, game=UnstreamedBounce),
+        "plain": PlainPlayer,
+        "hosting": HostingPlayer,
+    }
     player = classes[kind](seat, ticket, NetSettings.emulating(link, seed=seed))
     print(json.dumps({"number": 0, "ticket": player.ticket}), flush=True)
     for request in map(json.loads, sys.stdin):

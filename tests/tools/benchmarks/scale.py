@@ -1,4 +1,4 @@
-"""Measures how the cost of a `@tick(60)` room grows with the game, beside a server on bare sockets.
+"""Measures how the cost of a room with 60 ticks a second grows with the game, beside a server on bare sockets.
 
 That server's figures are the floor. Only the `upload` scenario emulates a link, and it reports no CPU time.
 """
@@ -12,10 +12,19 @@ from tests.support.waiting import DEADLINE_S
 from tests.tools.benchmarks import scale_players
 from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.loop import WARM_UP_S, start_players
-from tests.tools.benchmarks.report import Row, at_most
+from tests.tools.benchmarks.report import Row, at_least, at_most
 from tests.tools.benchmarks.scale_game import SCENARIOS
 
 HOST_CPU = "host's CPU per tick"
+DATAGRAMS = "all players' datagrams"
+GOALS = {
+    f"base: {HOST_CPU}, room to bare sockets": at_most(4.5),
+    "base: host's disk writes": at_most(0.35),
+    "busy: ticks": at_least(59),
+    "spawning: ticks": at_least(59),
+    f"eight: {DATAGRAMS}, room to bare sockets": at_most(1.4),
+    "upload: age of the oldest view, p50": at_most(500),
+}
 
 
 @dataclass(frozen=True)
@@ -33,17 +42,20 @@ def scale(bench: Bench) -> list[Row]:
         bare = _measure(bench, name, "bare", bench.sizes.scale_s / 2)
         room = _measure(bench, name, "room", bench.sizes.scale_s)
         for label, figure in room.items():
-            rows.append(
-                Row(name=f"{name}: {label}", value=figure.value, unit=figure.unit, floor=bare[label].value)
-            )
+            rows.append(_row(f"{name}: {label}", figure, floor=bare[label].value))
+            if label in (HOST_CPU, DATAGRAMS):
+                ratio = figure.value / bare[label].value
+                rows.append(_row(f"{name}: {label}, room to bare sockets", Figure(ratio, "x")))
         if HOST_CPU in room:
             host_cpu_ms[name] = room[HOST_CPU].value
-            ratio = host_cpu_ms[name] / bare[HOST_CPU].value
-            rows.append(Row(name=f"{name}: {HOST_CPU}, room to bare sockets", value=ratio, unit="x"))
     if {"static-map", "no-map"} <= host_cpu_ms.keys():
         ratio = host_cpu_ms["static-map"] / host_cpu_ms["no-map"]
         rows.append(Row(name=f"{HOST_CPU}, static-map to no-map", value=ratio, unit="x", goal=at_most(1.7)))
     return rows
+
+
+def _row(name: str, figure: Figure, floor: float | None = None) -> Row:
+    return Row(name=name, value=figure.value, unit=figure.unit, floor=floor, goal=GOALS.get(name))
 
 
 def _measure(bench: Bench, name: str, kind: str, duration_s: float) -> dict[str, Figure]:
@@ -62,6 +74,7 @@ def _measure(bench: Bench, name: str, kind: str, duration_s: float) -> dict[str,
         "states that a follower draws": Figure(fmean(each["states"] / each["took_s"] for each in others), "/s"),
         "age of the oldest view, p50": Figure(1000 * max(each["age_s"] for each in results), "ms"),
         "host's upload": Figure(8 * host["sent"] / host["took_s"] / 1e6, "Mbit/s"),
+        DATAGRAMS: Figure(sum(each["datagrams"] for each in results) / host["ticks"], "/tick"),
     }
     if "written" in host:
         figures["host's disk writes"] = Figure(3600 * host["written"] / host["took_s"] / 1e9, "GB/h")

@@ -19,6 +19,7 @@ class Scenario:
 
     players: int = PLAYERS
     objects: int = BALLS
+    is_streamed: bool = True
     has_map: bool = False
     is_map_static: bool = False
     is_spawning: bool = False
@@ -31,6 +32,7 @@ class Scenario:
 
 SCENARIOS = {
     "base": Scenario(),
+    "unstreamed": Scenario(is_streamed=False),
     "no-map": Scenario(objects=20),
     "map": Scenario(objects=20, has_map=True),
     "static-map": Scenario(objects=20, has_map=True, is_map_static=True),
@@ -102,7 +104,7 @@ def game_for(scenario: Scenario) -> type[Game[World]]:
         def setup(self, ctx: GameContext) -> World:
             return World(scenario)
 
-        @tick(RATE)
+        @tick(RATE, stream=scenario.is_streamed)
         def update(self, world: World, ctx: GameContext, dt: float) -> None:
             world.update(ctx.live, dt)
 

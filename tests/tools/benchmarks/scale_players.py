@@ -87,10 +87,11 @@ class BarePlayer:
 
 
 class Upload:
-    """Counts the bytes that this process sends in datagrams, and can limit their rate as a router does."""
+    """Counts the datagrams and bytes that this process sends, and can limit their rate as a router does."""
 
     def __init__(self) -> None:
         self.size = 0
+        self.datagrams = 0
         self._bits_per_s = 0
         self._free_at = 0.0
         self._queue: queue.SimpleQueue[tuple[float, socket.socket, bytes, Any]] = queue.SimpleQueue()
@@ -107,6 +108,7 @@ class Upload:
 
     def _send(self, sender: socket.socket, data: bytes, address: Any) -> int:
         size = len(data) + HEADERS_SIZE
+        self.datagrams += 1
         if not self._bits_per_s:
             self.size += size
             return self._send_now(sender, data, address)
@@ -153,7 +155,12 @@ def _play(player: RoomPlayer | BarePlayer, upload: Upload, render_s: float, dura
 
 
 def _counters(upload: Upload) -> dict[str, float]:
-    counters = {"took_s": time.monotonic(), "cpu_s": time.process_time(), "sent": upload.size}
+    counters = {
+        "took_s": time.monotonic(),
+        "cpu_s": time.process_time(),
+        "sent": upload.size,
+        "datagrams": upload.datagrams,
+    }
     if sys.platform != "darwin":  # psutil cannot read this there
         counters["written"] = psutil.Process().io_counters().write_bytes
     return counters
