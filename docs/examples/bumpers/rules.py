@@ -21,7 +21,7 @@ class Bumpers(Game[model.World]):
     def on_join(self, world: model.World, ctx: GameContext) -> None:
         world.add_car(ctx.player.seat, ctx.player.name)
 
-    @tick(60)
+    @tick(60, stream=True)
     def update(self, world: model.World, ctx: GameContext, dt: float) -> None:
         for seat, car in world.cars.items():
             car.steer(*ctx.live.get(seat, (0, 0)))
