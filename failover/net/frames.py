@@ -53,6 +53,8 @@ For a large message, the sender includes that frame with each chunk until the fi
 """
 UNRELIABLE_SIZE_MAX = 1024
 """The largest application payload of an UNRELIABLE frame, in bytes. It is never split across datagrams."""
+STREAM_SIZE_MAX = FRAMES_SIZE_MAX - _UNRELIABLE.size
+"""The same limit for the two stream directions, whose frames can fill a datagram."""
 PING_PADDING = bytes(addresses.PACKED_SIZE_MAX)
 """Padding that makes a PING as large as the largest PONG reply.
 
@@ -165,6 +167,10 @@ class Direction(IntEnum):
 
     The frame's `generation` and `term` fields identify the sending host (see `Unreliable`).
     """
+    STREAM_TO_HOST = 3
+    """Like `TO_HOST`, for a room's streamed ticks. The application never sees it, and no rate limit applies."""
+    STREAM_FROM_HOST = 4
+    """Likewise for `FROM_HOST`."""
 
 
 class Unreliable(NamedTuple):
@@ -281,7 +287,7 @@ def candidate_addresses(candidates: tuple[Address, ...]) -> bytes:
 
 
 def unreliable(direction: Direction, generation: bytes, term: int, body: bytes) -> bytes:
-    """Encode an UNRELIABLE frame. `body` must be 1 to `UNRELIABLE_SIZE_MAX` bytes."""
+    """Encode an UNRELIABLE frame. `body` must be 1 to `UNRELIABLE_SIZE_MAX` (or `STREAM_SIZE_MAX`) bytes."""
     return _UNRELIABLE.pack(UNRELIABLE, direction, generation, term, len(body)) + body
 
 
@@ -412,7 +418,8 @@ def _read_addresses(data: bytes, offset: int) -> tuple[Frame, int]:
 
 def _read_unreliable(data: bytes, offset: int) -> tuple[Frame, int]:
     _, direction, generation, term, size = _UNRELIABLE.unpack_from(data, offset)
-    if direction not in _DIRECTIONS or not 1 <= size <= UNRELIABLE_SIZE_MAX:
+    size_max = STREAM_SIZE_MAX if direction >= Direction.STREAM_TO_HOST else UNRELIABLE_SIZE_MAX
+    if direction not in _DIRECTIONS or not 1 <= size <= size_max:
         raise MalformedBytes("UNRELIABLE")
     offset += _UNRELIABLE.size
     return Unreliable(_DIRECTIONS[direction], generation, term, _take(data, offset, size)), offset + size

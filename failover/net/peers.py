@@ -485,6 +485,13 @@ class Peers:
             targets, len(frame), now, lambda each: members[each].send_unreliable(frame, now)
         )
 
+    def send_stream(self, batch: Iterable[tuple[MemberId, bytes]], now: float) -> None:
+        """Send UNRELIABLE frames without the rate limit. The caller is responsible for congestion control."""
+        for member, frame in batch:
+            peer = self._members.get(member)
+            if peer is not None and not peer.is_foreign:
+                peer.send_unreliable(frame, now)
+
     # Joining.
 
     def connect_as_joiner(

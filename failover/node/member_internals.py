@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Protocol
 
-from failover.ids import MemberId
-from failover.net.addresses import Address, AnyAddress
+from failover.ids import Epoch, MemberId
+from failover.net.addresses import Address, AnyAddress, RelayedAddress
+from failover.net.frames import Direction
 from failover.net.interfaces import Networks
 from failover.node.components import Components
 from failover.node.hosting.host import Host
+from failover.node.requests.unreliable import Handler
 from failover.raft.core import Core
 from failover.raft.status import CoreStatus, FollowerStatus
 
@@ -19,7 +23,7 @@ class _Member(Protocol):
 
 
 class MemberInternals:
-    """Reads a member's addresses and paths, and influences the choice of host."""
+    """Reads a member's addresses and paths, influences the choice of host, and receives messages by callback."""
 
     def __init__(self, member: _Member) -> None:
         self._parts = member._parts
@@ -78,9 +82,35 @@ class MemberInternals:
         """End this member's period as host, and cause an election."""
         self._parts.loop.command(Core.resign)
 
+    @property
+    def latest_leader(self) -> MemberId | None:
+        """The member that has won the latest known election. It may not be the host yet, or may have failed."""
+        return self._parts.unreliable.leader
+
+    @contextmanager
+    def watching_leader(self, on_change: Callable[[], None]) -> Iterator[None]:
+        """Call a function after each election that sets `latest_leader`."""
+        self._parts.unreliable.on_new_leader = on_change
+        try:
+            yield
+        finally:
+            self._parts.unreliable.on_new_leader = None
+
+    def receiving_unreliable(self, handler: Handler) -> AbstractContextManager[None]:
+        """Pass the other members' messages to a handler, instead of to `Member.unreliable`."""
+        return self._parts.unreliable.handling(Direction.MEMBER, handler)
+
+    def receiving_stream(self, handler: Handler) -> AbstractContextManager[None]:
+        """Pass the messages of the current host's `HostInternals.send_stream` to a handler."""
+        return self._parts.unreliable.handling(Direction.STREAM_FROM_HOST, handler)
+
+    def answer_stream(self, host: MemberId, epoch: Epoch, body: bytes) -> None:
+        """Send an unreliable message to the handler of `HostInternals.receiving_stream`."""
+        self._parts.unreliable.send_stream(epoch, Direction.STREAM_TO_HOST, [(host, body)])
+
 
 class HostInternals:
-    """Reads how far the host's entries have come, and lets a follower skip some."""
+    """Reads how far the host's entries have come, lets a follower skip some, and carries streamed ticks."""
 
     def __init__(self, host: Host[Any]) -> None:
         self._session = host._session
@@ -124,3 +154,15 @@ class HostInternals:
     def skip_ahead(self, member: MemberId) -> None:
         """See `Core.skip_ahead`."""
         self._context.loop.command(lambda core, _: core.skip_ahead(member))
+
+    def is_relayed(self, member: MemberId) -> bool:
+        """Return whether the path to a member leads through the relay server or another member."""
+        return isinstance(self._engine.with_peers(lambda peers, _: peers.path_to(member)), RelayedAddress)
+
+    def send_stream(self, bodies: Iterable[tuple[MemberId, bytes]]) -> None:
+        """Send unreliable messages of up to `STREAM_SIZE_MAX` bytes. The caller must limit their rate."""
+        self._session.unreliable.send_stream(self._session.epoch, Direction.STREAM_FROM_HOST, bodies)
+
+    def receiving_stream(self, handler: Handler) -> AbstractContextManager[None]:
+        """Pass the messages of `MemberInternals.answer_stream` to a handler."""
+        return self._session.unreliable.handling(Direction.STREAM_TO_HOST, handler)

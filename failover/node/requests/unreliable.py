@@ -16,11 +16,15 @@ A message can be lost in the network. In addition, a member drops a message and 
 - The message exceeds the rate limit (`net/peer/unreliable_rate.py`).
 - The message belongs to a different epoch.
 - The receive queue is full, and the message is the oldest in the queue.
+
+Rooms stream their ticks in two directions of their own, which go to a handler and never to a receive queue.
 """
 
 from __future__ import annotations
 
 from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import Literal, NamedTuple
 
@@ -54,6 +58,10 @@ class Unreliable(NamedTuple):
     """Whether the host's server function sent the message, rather than an ordinary member."""
     body: bytes
     """The payload of 1 to 1,024 bytes. Treat it as untrusted input."""
+
+
+Handler = Callable[[Unreliable], None]
+"""Runs within the main loop's iteration, which saves waking a task. It must not block or raise."""
 
 
 class ReceiveQueue:
@@ -126,10 +134,12 @@ class UnreliableMessages:
         self.hosting: Epoch | None = None
         """While this member is the host, the id of its period as host (its epoch). Otherwise None."""
         self._term = Term(0)
-        self._leader: MemberId | None = None
+        self.leader: MemberId | None = None
         """The most recent leader that this member has seen. That leader may have failed since."""
         self.for_member = ReceiveQueue(self._counters)
         self.for_host = ReceiveQueue(self._counters)
+        self._handlers: dict[Direction, Handler] = {}
+        self.on_new_leader: Callable[[], None] | None = None
         defer = partial(self._loop.engine.defer, "lane: not taken in time", self.on_received)
         self._loop.with_peers(lambda peers, _: setattr(peers.unreliable, "received", defer))
 
@@ -149,9 +159,11 @@ class UnreliableMessages:
         """
         if leader is None or term <= self._term:
             return
-        self._leader, self._term = leader, term
+        self.leader, self._term = leader, term
         self.for_member.discard_all(keeps_members=self._spans_hosts)
         self.for_host.discard_all()
+        if self.on_new_leader is not None:
+            self.on_new_leader()
 
     # --- sending ---
 
@@ -170,6 +182,12 @@ class UnreliableMessages:
         """Send a message from the server function. See `Host.send_unreliable`."""
         check_unreliable(body, to, ("all",))
         self._send(epoch, Direction.FROM_HOST, body, (*self._others(), self._me) if to == "all" else (to,))
+
+    def send_stream(self, epoch: Epoch, direction: Direction, bodies: Iterable[tuple[MemberId, bytes]]) -> None:
+        """Send messages to other members at once, and without the rate limit."""
+        batch = [(to, frames.unreliable(direction, epoch.generation, epoch.term, body)) for to, body in bodies]
+        if batch and not self._loop.engine.is_stopped:
+            self._loop.with_peers(lambda peers, now: peers.send_stream(batch, now))
 
     def _send_to_host(self, epoch: Epoch, body: bytes) -> None:
         host = self._loop.engine.view.leader
@@ -193,9 +211,20 @@ class UnreliableMessages:
 
     # --- receiving ---
 
+    @contextmanager
+    def handling(self, direction: Direction, handler: Handler) -> Iterator[None]:
+        """Pass the peers' messages of a direction other than `TO_HOST` to a handler, instead of queuing them."""
+        self._handlers[direction] = handler
+        try:
+            yield
+        finally:
+            if self._handlers.get(direction) is handler:  # the next period as host may have begun
+                del self._handlers[direction]
+
     def on_received(self, sender: MemberId, item: frames.Unreliable) -> None:
         """Deliver an unreliable message from a peer. If it is stale or not allowed, drop it and count the drop."""
         epoch = self.epoch
+        is_from_host = item.direction in (Direction.FROM_HOST, Direction.STREAM_FROM_HOST)
         if epoch is None or item.generation != epoch.generation:
             self._counters["lane: no such epoch"] += 1
         elif item.term != epoch.term and not (self._spans_hosts and item.direction is Direction.MEMBER):
@@ -204,10 +233,14 @@ class UnreliableMessages:
             self._counters["lane: not a member"] += 1
         elif item.direction is Direction.TO_HOST:
             self._deliver_to_host(epoch, item.body, sender)
-        elif item.direction is Direction.FROM_HOST and sender != self._leader:
+        elif is_from_host and sender != self.leader:
             self._counters["lane: not from the host"] += 1
+        elif handler := self._handlers.get(item.direction):
+            handler(Unreliable(sender, epoch, is_from_host, item.body))
+        elif item.direction in (Direction.STREAM_TO_HOST, Direction.STREAM_FROM_HOST):
+            self._counters["lane: not streaming"] += 1
         else:
-            self.for_member.put(Unreliable(sender, epoch, item.direction is Direction.FROM_HOST, item.body))
+            self.for_member.put(Unreliable(sender, epoch, is_from_host, item.body))
 
     def _deliver_to_host(self, epoch: Epoch, body: bytes, sender: MemberId) -> None:
         if epoch != self.hosting:
