@@ -126,6 +126,7 @@ class Room(Generic[View, Lobby, Live]):
         This player is included, and one who has published nothing is missing. The values change without `poll`,
         and cause no event.
         """
+        self._link.live.subscribe()
         return self._schema.decode_live(self.players, self._link.live.latest(self._link.id))
 
     @property

@@ -12,6 +12,7 @@ from failover.node.member_internals import MemberInternals
 from failover.rooms.events import EventsMissed
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.stream.receiver import StateReceiver
 
 POLL_S = 0.25
 SILENT_S = 0.6
@@ -22,7 +23,7 @@ BEHIND_S = 2.0
 REPEAT_AFTER_S = 30.0
 
 
-async def report_lag(member: Member[RoomView], notifier: Notifier) -> NoReturn:
+async def report_lag(member: Member[RoomView], notifier: Notifier, stream: StateReceiver) -> NoReturn:
     """Emit an event whenever this member begins to skip states, although it is in contact with the host."""
     internals = MemberInternals(member)
     snapshots = internals.snapshots_received
@@ -38,7 +39,7 @@ async def report_lag(member: Member[RoomView], notifier: Notifier) -> NoReturn:
         if log.last_index >= log.leader_commit_index:
             complete_at = now
         has_skipped = internals.snapshots_received > snapshots and now - disturbed_at >= STEADY_S
-        if has_skipped or now - complete_at >= BEHIND_S:
+        if has_skipped or now - complete_at >= BEHIND_S or stream.slow_at >= polled_at:
             if now - lagged_at >= REPEAT_AFTER_S:
                 notifier.notify(EventsMissed(is_link_slow=True))
             lagged_at = now

@@ -83,7 +83,7 @@ class Link:
         self.streamed = StreamedStates()
         self.is_closing = False
         """Whether this member, if it is the host, must commit each tick instead of streaming it."""
-        self.live = LiveValues(self.notifier.run_soon)
+        self.live = LiveValues(self.notifier.run_soon, is_streamed=schema.is_streamed)
         self.connectivity = Connectivity(self.notifier, continue_after_s)
         self.invitation = RoomInvitation(schema.game, self.notifier)
         self.guest_url = GuestUrl(self.notifier)
@@ -94,6 +94,7 @@ class Link:
         self.name = name
         self._plays = plays
         self._has_ticks = bool(schema.tick_rates)
+        self._is_streamed = schema.is_streamed
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None
         """Why this program's rules or this player do not fit the room, if they do not. This is final."""
@@ -225,9 +226,12 @@ class Link:
         if self.misfit is None:
             self.state = LinkState.ENTERED
         self._nursery.start_soon(self._publish_changes)
-        self._nursery.start_soon(self.live.run, self._member, StateReceiver(self._member, self._on_streamed))
+        self._nursery.start_soon(self.live.run, self._member)
+        receiver = StateReceiver(self._member, self._on_streamed)
+        if self._is_streamed:
+            self._nursery.start_soon(receiver.run)
         if self._has_ticks:
-            self._nursery.start_soon(report_lag, self._member, self.notifier)
+            self._nursery.start_soon(report_lag, self._member, self.notifier, receiver)
         await self.outbox.run(self._member, arrival_match, self._publish)
 
     async def _publish_changes(self) -> NoReturn:

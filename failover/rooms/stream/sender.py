@@ -1,26 +1,133 @@
-"""Sends the streamed states that fit in one datagram."""
+"""Sends each streamed state to the computers whose links have room for it, as a delta from a state that they have.
+
+Nothing is queued or retransmitted, because the next state replaces a lost one, and the log carries the last.
+"""
 
 from __future__ import annotations
 
+import math
+from typing import NoReturn
+
 import trio
 
-from failover import Host
+from failover import Host, MalformedBytes, MemberId, Unreliable
+from failover.net.peer import relay
+from failover.net.rate_limit import TokenBucket
+from failover.net.relay.quotas import Limits
+from failover.node.member_internals import HostInternals
+from failover.rooms.protocol.delta import diff
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.stream.bases import Bases
+from failover.rooms.stream.flow import BURST_S, Flow
+from failover.rooms.stream.messages import (
+    FRAGMENTS_MAX,
+    HEADERS_SIZE,
+    UNSTREAMABLE,
+    parse_report_untrusted,
+    split_delta,
+)
+
+RELAYED_BYTES_PER_S = 0.75 * min(relay.BYTES_PER_S, Limits().client_bytes_per_s)
+"""For all relayed receivers together. A relay drops whatever exceeds a sender's quota, including heartbeats."""
+SHARED_BASES = 3
+"""A receiver can share a delta from any of this many of its newest bases. An older base makes a larger delta."""
+IDLE_S = 1.0
+"""After this long without a state, the committed state is a better base than the reported ones."""
 
 
 class StateSender:
-    """Serves one period as host."""
+    """Streams the states of one period as host."""
 
     def __init__(self, host: Host[RoomView]) -> None:
         self._host = host
-        self._count = 0
+        self._internals = HostInternals(host)
+        self._bases = Bases()
+        self._flows: dict[MemberId, Flow] = {}
+        self._room: RoomState | None = None
+        self._receivers: list[MemberId] = []
+        """The other computers that are connected in `_room`."""
+        self._number = 0
+        self._sent_at = -math.inf
+        self._relayed = TokenBucket(RELAYED_BYTES_PER_S, RELAYED_BYTES_PER_S * BURST_S, trio.current_time())
+
+    async def run(self) -> NoReturn:
+        """Receive reports until canceled."""
+        with self._internals.receiving_stream(self._on_report):
+            while True:
+                self._bases.add_committed(self._host.state.room)
+                await self._host.state.changed.wait()
 
     def send(self, state: bytes) -> None:
-        """Send a state to the other members."""
-        self._count += 1
-        if len(state) <= 1000:
-            self._host.send_unreliable(self._count.to_bytes(8) + state)
+        """Send a state to each receiver that can take it now."""
+        now = trio.current_time()
+        self._update_flows(now)
+        self._number += 1
+        self._sent_at = now
+        # The receiver that has waited longest goes first, so that the relayed ones take turns.
+        receivers = sorted(self._receivers, key=lambda each: self._flows[each].served_at)
+        flows = [self._flows[each] for each in receivers]
+        ready = [each for each in flows if each.is_ready(len(flows), now)]
+        deltas = self._make_deltas(state, ready)
+        batch: list[tuple[MemberId, bytes]] = []
+        now = trio.current_time()  # the time for the deltas must not look like a queue
+        for member, flow in zip(receivers, flows, strict=True):
+            if flow in deltas and self._admit(flow, deltas[flow], now):
+                flags = flow.base_flag(now)
+                if flags:
+                    self._bases.add(self._number, state)
+                batch += [(member, each) for each in flow.pack(self._number, deltas[flow], flags, now)]
+            elif flow.needs_probe(now):
+                flags = UNSTREAMABLE if flow.is_unstreamable else 0
+                batch += [(member, each) for each in flow.pack(self._number, [], flags, now)]
+        self._internals.send_stream(batch)
 
-    async def run(self) -> None:
-        """Run until canceled."""
-        await trio.sleep_forever()
+    def _update_flows(self, now: float) -> None:
+        room = self._host.state.room
+        if room is not self._room:
+            self._room = room
+            others = {MemberId(each.id): each for each in room.people if not each.is_guest}
+            others.pop(self._host.id, None)
+            self._flows = {member: self._flows.get(member) or Flow(now) for member in others}
+            self._receivers = [member for member, player in others.items() if player.is_connected]
+        if now - self._sent_at > IDLE_S:
+            for flow in self._flows.values():
+                flow.bases = None
+
+    def _make_deltas(self, state: bytes, flows: list[Flow]) -> dict[Flow, list[bytes]]:
+        """Return the parts of a delta for each flow, or no parts if it has no base. Few deltas are computed."""
+        committed = self._bases.add_committed(self._host.state.room)
+        states = self._bases.states
+        choices: dict[Flow, list[int]] = {}
+        for flow in flows:
+            # Assuming the committed state saves a new host a round trip.
+            keys = (committed,) if flow.bases is None else flow.bases
+            choices[flow] = [key for key in keys if key in states][-SHARED_BASES:]
+        deltas: dict[Flow, list[bytes]] = {flow: [] for flow in flows}
+        while votes := [key for keys in choices.values() for key in keys]:
+            base = max(reversed(votes), key=votes.count)
+            parts = split_delta(base, diff(states[base], state))
+            for flow in [each for each, keys in choices.items() if base in keys]:
+                deltas[flow] = parts
+                del choices[flow]
+        return deltas
+
+    def _admit(self, flow: Flow, parts: list[bytes], now: float) -> bool:
+        """Return whether to send a delta, and if so, charge it to the relays' quota."""
+        flow.is_unstreamable = not 0 < len(parts) <= FRAGMENTS_MAX
+        if not parts:
+            return False
+        size = sum(map(len, parts)) + len(parts) * HEADERS_SIZE
+        if flow.is_unstreamable or not flow.can_carry(size):
+            flow.postpone(now)
+            return False
+        return not flow.is_relayed or self._relayed.take(now, size)
+
+    def _on_report(self, message: Unreliable) -> None:
+        try:
+            report = parse_report_untrusted(message.body)
+        except MalformedBytes:
+            return
+        if flow := self._flows.get(message.sender):
+            flow.on_report(report, trio.current_time())
+            flow.is_relayed = self._internals.is_relayed(message.sender)

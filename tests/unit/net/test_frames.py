@@ -81,7 +81,7 @@ def test_reserved_types_are_unknown_for_now(number):
         frames.end(1, True)[:-1] + b"\2",
         frames.unreliable(frames.Direction.MEMBER, b"g" * 16, 1, b""),
         frames.unreliable(frames.Direction.MEMBER, b"g" * 16, 1, bytes(1025)),
-        frames.unreliable(3, b"g" * 16, 1, b"x"),  # unknown direction
+        frames.unreliable(5, b"g" * 16, 1, b"x"),  # unknown direction
         b"\x09\x09" + bytes(100),
         b"\x09\x01\x00",  # an empty address in a list
         b"\x02" + bytes(8) + b"\x05" + bytes(20),  # unknown address family

@@ -26,6 +26,7 @@ from tests.simulation.fuzz.targets import (
     relay,
     router_replies,
     snapshots,
+    stream,
 )
 from tests.unit.net.programs import make_golden
 
@@ -117,6 +118,9 @@ TARGETS = {
     "relay_server": Target(relay.server, relay.server_seeds, 3_000, share=4),
     "relay_client": Target(relay.client, relay.client_seeds, 3_000, share=2),
     "objects": Target(objects.run, objects.seeds, 8_000, share=4),
+    "stream_parsers": Target(stream.parsers, stream.parser_seeds, 1_200),
+    "stream_receiver": Target(stream.receiver, stream.receiver_seeds, share=2),
+    "stream_flow": Target(stream.flow, stream.flow_seeds, 1_000),
     "lister": Target(exchanges.lister, exchanges.lister_seeds, 6_000),
     "announcements": Target(exchanges.announcements, exchanges.announcement_seeds, 2_000),
 }
