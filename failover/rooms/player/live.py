@@ -3,9 +3,9 @@
 Each player sends their latest value straight to the others, as an unreliable message: a `Member.new_key`, which
 increases even across restarts, and then the encoded value. The value with the highest key wins.
 
-In a streamed game, each member also tells the senders whether its program reads `Room.live`. One that does not gets
-only a few values a second, unless it is the host. A member whose rules do not stream sends no such notice, and so
-gets every value. A notice sorts before every key, so a member that does not know it takes it for a stale value.
+In a streamed game, each member also tells the senders whether its program reads `Room.live`. One that does not
+gets only a few values a second, unless it is the host. A member whose rules do not stream sends no such notice,
+and so gets every value. A notice sorts before every key, so an older library takes it for a stale value.
 """
 
 from __future__ import annotations

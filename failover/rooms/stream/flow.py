@@ -12,8 +12,13 @@ from collections import deque
 
 from failover.rooms.stream.messages import HEADERS_SIZE, KEEP, RATE_MAX, REPORT_NOW, REPORT_S, Fragment, Report
 
-SHARED_WINDOW = 24_000
-"""The bytes that all receivers together can be sent before any report. They take 0.2 s at 1 Mbit/s."""
+SHARED_WINDOW = 16_000
+"""The bytes that all receivers together can be sent before any report. The last state may exceed it."""
+FIRST_BURSTS_MAX = 64_000
+"""If one state for every receiver takes more than this, a probe must be answered first."""
+LATE_S = 0.06
+LATE_GROWTH = 1.05
+"""A report that is `LATE_S` late lets the window grow only by this factor, and by one fragment's headers."""
 STALL_S = 0.5
 """The window also holds what was acknowledged in a round trip plus this time, so it outlasts a Wi-Fi stall."""
 REPORTS_MAX = 256
@@ -27,7 +32,8 @@ PROBE_MAX_S = 1.0
 class Flow:
     """The host's side of the stream to one receiver."""
 
-    def __init__(self, now: float) -> None:
+    def __init__(self, round_trip_s: float, now: float) -> None:
+        """`round_trip_s` is the round-trip time without queuing, or 0 if it is unknown."""
         self.bases: tuple[int, ...] | None = None
         """The keys of the states that the receiver has, if they are known."""
         self.is_relayed = False
@@ -42,7 +48,7 @@ class Flow:
         self._sent_bytes = 0
         self._acknowledged_bytes = 0
         self._unanswered_since = math.inf
-        self._round_trip_min_s = math.inf
+        self._round_trip_min_s = round_trip_s or math.inf
         self._window = 0
         self._reports: deque[tuple[float, int]] = deque(maxlen=REPORTS_MAX)
         """The time of each recent report, and the acknowledged bytes before it."""
@@ -52,9 +58,9 @@ class Flow:
         in_flight = self._sent_bytes - self._acknowledged_bytes
         return now >= self._ready_at and in_flight < self._window + SHARED_WINDOW / receivers
 
-    def can_carry(self, size: int) -> bool:
+    def can_carry(self, size: int, receivers: int) -> bool:
         """Return whether a burst of this many bytes is acceptable."""
-        return size <= (self._rate * BURST_S if self._reports else SHARED_WINDOW)
+        return size <= (self._rate * BURST_S if self._reports else FIRST_BURSTS_MAX / receivers)
 
     def postpone(self, now: float) -> None:
         """Skip the next states, so that the host does not compute a useless delta for each."""
@@ -96,7 +102,11 @@ class Flow:
         self._reports.append((now, self._acknowledged_bytes))
         while self._reports[0][0] < now - self._round_trip_min_s - STALL_S:
             self._reports.popleft()
-        self._window = report.sent_bytes - self._reports[0][1]
+        window = report.sent_bytes - self._reports[0][1]
+        if round_trip_s > self._round_trip_min_s + LATE_S:
+            # A queue must not enlarge the window, and a stall must not shrink it.
+            window = min(max(window, self._window), int(LATE_GROWTH * self._window) + HEADERS_SIZE)
+        self._window = window
         self._acknowledged_bytes = report.sent_bytes
         self._unanswered_since = math.inf
         self._rate = report.rate

@@ -30,7 +30,6 @@ from failover.rooms.stream.messages import (
 STATE_SIZE_MAX = 2 * STATE_MAX
 """A bound on the game's state together with its trailer."""
 PENDING_MAX = 8
-URGENT_REPORT_S = 0.01
 QUEUE_REPORT_S = 0.05
 SLOW_SHARE = 0.25
 SLOW_S = 3.0
@@ -104,7 +103,7 @@ class Reporter:
         self._count_states(fragment, now)
         is_last = fragment.position >= fragment.total - 1
         if is_last and (fragment.flags & (KEEP | REPORT_NOW) or not fragment.total):
-            interval_s = URGENT_REPORT_S
+            interval_s = 0.0
         elif self._bandwidth.queue_s:
             interval_s = QUEUE_REPORT_S
         else:

@@ -7,8 +7,6 @@ from dataclasses import dataclass, field
 
 import trio
 
-from failover.net.diagnostics.faulty_link import AccessLink
-from failover.net.link_profiles import find_profile
 from failover.rooms import Game, move, tick
 
 RATE = 60
@@ -64,27 +62,3 @@ async def watch(laptops, seconds):
             screen.ticks.append(laptop.room.view["ticks"])
             screen.ages_s.append(trio.current_time() - laptop.room.view["at"])
     return screens
-
-
-def emulate(party, profile, seed=0):
-    """Put every laptop behind a link of this profile."""
-
-    def cross(link, direction, forward):
-        queue, waiting = trio.open_memory_channel(float("inf"))
-
-        def put(*datagram):
-            if (due := link.cross(direction, trio.current_time())) is not None:
-                queue.send_nowait((due, datagram))
-
-        async def run():
-            async for due, datagram in waiting:
-                await trio.sleep_until(due)
-                forward(*datagram)
-
-        party.nursery.start_soon(run)
-        return put
-
-    for number, laptop in enumerate(party.laptops):
-        link = AccessLink(find_profile(profile), f"{seed} {number}", trio.current_time())
-        laptop.transport.send = cross(link, "sent", laptop.transport.send)
-        laptop.transport.arrive = cross(link, "received", laptop.transport.arrive)

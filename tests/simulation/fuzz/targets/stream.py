@@ -76,7 +76,7 @@ def flow_seeds() -> list[bytes]:
 def flow(data: bytes) -> None:
     feed = Feed(data)
     now = 0.0
-    link = Flow(now)
+    link = Flow(0.0, now)
     while not feed.is_over:
         now += feed.choice(PAUSES_S)
         for message in link.pack(1, [DELTA] if link.is_ready(1, now) else [], 0, now):
