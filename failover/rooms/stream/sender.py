@@ -88,7 +88,10 @@ class StateSender:
             self._room = room
             others = {MemberId(each.id): each for each in room.people if not each.is_guest}
             others.pop(self._host.id, None)
-            self._flows = {member: self._flows.get(member) or Flow(self._internals.base_round_trip_s(member), now) for member in others}
+            self._flows = {
+                member: self._flows.get(member) or Flow(self._internals.base_round_trip_s(member), now)
+                for member in others
+            }
             self._receivers = [member for member, player in others.items() if player.is_connected]
         if now - self._sent_at > IDLE_S:
             for flow in self._flows.values():
