@@ -38,7 +38,7 @@ SAMPLES = {
         "rooms/lobby-and-events": 3,
         "rooms/own-classes": 2,
         "rooms/porting": 3,
-        "rooms/real-time": 1,
+        "rooms/real-time": 2,
         "rooms/saved-games": 1,
         "rooms/testing": 1,
         "rooms/tutorial": 4,
