@@ -23,6 +23,7 @@ from failover.rooms.guests.limits import Limits
 from failover.rooms.guests.options import SECURE, Client, GatewayOptions
 from failover.rooms.guests.pages import Pages
 from failover.rooms.guests.ranges import requested_part
+from failover.rooms.guests.streamed_polls import StreamedPolls
 from failover.rooms.host.guests import find_namesake, is_taking_back
 from failover.rooms.player.link import Link
 from failover.rooms.player.requests import send_command
@@ -72,6 +73,7 @@ class Gateway:
         self._link = link
         self._unix_time = unix_time
         self._reporter = report.Reporter(schema, on_bug)
+        self._streamed = StreamedPolls(member, link, self._reporter) if schema.is_streamed else None
         self._reporting = trio.StrictFIFOLock()
         """Lets the member's own tasks run between one guest's view and the next."""
         self._in_flight = trio.CapacityLimiter(REQUESTS_MAX)
@@ -214,12 +216,8 @@ class Gateway:
             # If this member is still behind afterwards, the room has lost moves through `continue_alone`.
             await self._member.read_barrier()
         has_lost_moves = self._lacks_call(guest_id, confirmed)
-        if fields.typed(body, "wait", bool, True) and not has_lost_moves:
-            with trio.move_on_after(HEARTBEAT_S):
-                await self._link.notifier.wait_until(lambda: self._member.state.room.revision != revision)
-        else:
-            revision = None
-        if self._member.state.room.revision == revision:
+        waits = fields.typed(body, "wait", bool, True) and not has_lost_moves
+        if waits and not await self._wait_for_change(guest_id, revision, event):
             return dumps(self._heartbeat())
         async with self._reporting:
             view = self._member.state
@@ -231,7 +229,11 @@ class Gateway:
                 news["has_lost_moves"] = True
                 news["announcements"].append(MOVES_LOST)
             news["basis"] = f"{view.generation.hex()}-{view.room.revision}"
-            return f'{dumps(news)[:-1]},"state":{self._reporter.state(view.room, guest)}}}'
+            if self._streamed is None:
+                state = self._reporter.state(view.room, guest)
+            else:
+                state = self._streamed.report_state(guest)
+            return f'{dumps(news)[:-1]},"state":{state}}}'
 
     async def _call(self, body: dict[str, Any], client: Client) -> str:
         guest_id = (await self._authenticate(body, client, "call")).id
@@ -260,9 +262,20 @@ class Gateway:
         if last_call.number != number or last_call.call_id != call_id:
             message = f"Another call has used the number {last_call.number}."
             raise HttpError(409, message, details={"number": last_call.number})
+        if self._streamed is not None:
+            self._streamed.on_call_answered(guest_id)
         return dumps({"revision": self._member.state.room.revision} | self._outcome(last_call.reply))
 
     # --- helpers ---
+
+    async def _wait_for_change(self, guest_id: bytes, revision: int | None, event: int | None) -> bool:
+        """Hold a poll until the next heartbeat at most, and return whether its response needs a state."""
+        with trio.move_on_after(HEARTBEAT_S):
+            if self._streamed is not None:
+                await self._streamed.wait(guest_id, revision, event)
+                return True
+            await self._link.notifier.wait_until(lambda: self._member.state.room.revision != revision)
+        return self._member.state.room.revision != revision
 
     def _lacks_call(self, guest_id: bytes, number: int) -> bool:
         guest = self._member.state.room.guests.get(guest_id)

@@ -15,7 +15,7 @@ from failover.rooms.guests.options import SECURE
 from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.player.frame import Frame
 from failover.rooms.protocol.answers import bug_reason, public_reason
-from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, RoomState
+from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, RoomState, Timer
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.actions import Input, Offer, lobby_offers, match_offers
 from failover.rooms.rules.calls import OnBug
@@ -35,6 +35,7 @@ class Reporter:
         self.title = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(schema.game).__name__)
         self._cache = StaticCache()
         self._revision = -1
+        self._encoded_game = b""
         self._shared = ""
         self._reports: dict[bytes, str] = {}
         self._failed: set[str] = set()
@@ -45,6 +46,9 @@ class Reporter:
             self._shared = dumps(self._public_part(room))
             self._reports = {}
             self._revision = room.revision
+        if room.game != self._encoded_game:  # a streamed tick keeps the committed revision
+            self._reports = {}
+            self._encoded_game = room.game
         if guest.id not in self._reports:
             self._reports[guest.id] = f"{self._shared[:-1]},{dumps(self._private_part(room, guest))[1:]}"
         return self._reports[guest.id]
@@ -163,9 +167,14 @@ def _seat_moved(name: str, recipient: Player) -> str:
     return str(SeatMoved(name))
 
 
+def public_timers(room: RoomState) -> list[Timer]:
+    """Return the running timers, except those named `_...`, which could be hidden data."""
+    return [each for each in room.timers if not each.name.startswith("_")]
+
+
 def timers(room: RoomState, now: float) -> list[dict[str, Any]]:
-    """Return the running timers. Their arguments could be hidden data, and so could a timer named `_...`."""
-    public = (each for each in room.timers if not each.name.startswith("_"))
+    """Describe the public timers. Their arguments could be hidden data."""
+    public = public_timers(room)
     return [{"name": each.name, "seconds": round(max(0.0, each.deadline - now), 2)} for each in public]
 
 

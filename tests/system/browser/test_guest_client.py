@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from failover.rooms import create_room
-from tests.integration.rooms.support.phones import Parlor
+from tests.integration.rooms.support.phones import Parlor, Runners
 from tests.support.waiting import wait_for
 from tests.system.support.ports import free_ports
 
@@ -51,6 +51,17 @@ def visit(browser, url, status):
 def play(browser, room):
     visit(browser, room.url, "joining")
     browser.run("return room.join('Ann').then(room.start)")
+
+
+def test_a_page_shows_streamed_ticks_between_commits_and_gets_each_event_once(game, browser):
+    streamed = type("Own", (Runners,), {"guest_page": game.guest_page})
+    with create_room(streamed, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run("return room.send('run')")
+        until(browser, "events.length > 30 && room.view > events.length")
+        browser.run("return room.send('run', {speed: 0})")
+        position, events = browser.run("return [room.view, events]")
+        assert events == list(range(position))
 
 
 def test_a_reload_repeats_the_pending_call_but_no_event_and_asks_for_no_older_view(game, browser):

@@ -14,7 +14,7 @@ import trio.testing
 
 from failover import PortInUse
 from failover.http.client_stream import ClientStream
-from failover.rooms import Game, InvalidMove, action, lobby_move, move, timer
+from failover.rooms import Game, InvalidMove, action, lobby_move, move, tick, timer
 from failover.rooms.guests import server
 
 
@@ -91,6 +91,45 @@ class Parlor(Game[Table]):
 
     def on_leave(self, table, ctx):
         table.hooks.append(f"{ctx.player.name} left")
+
+
+class Runners(Game[list[list[int]]]):
+    """A streamed game in which each player sees only their own position, and gets an event for each step."""
+
+    id = "org.example.runners"
+    guests = True
+    min_players, max_players = 1, 28
+
+    def setup(self, ctx):
+        return [[0, 0] for _ in ctx.players]
+
+    def view(self, runners, player):
+        position, _ = runners[player.seat]
+        return position
+
+    @tick(60, stream=True)
+    def update(self, runners, ctx, dt):
+        for seat, (position, speed) in enumerate(runners):
+            if speed:
+                runners[seat] = [position + speed, speed]
+                ctx.emit(position, to=ctx.players[seat])
+
+    @move
+    def run(self, runners, ctx, speed: int = 1):
+        position, _ = runners[ctx.player.seat]
+        runners[ctx.player.seat] = [position, speed]
+
+    @move
+    def shout(self, runners, ctx):
+        ctx.emit("hey")
+
+    @move
+    def wind(self, runners, ctx):
+        ctx.start_timer(self.ring, 30)
+
+    @timer
+    def ring(self, runners, ctx):
+        pass
 
 
 class Listener(trio.abc.Listener):
