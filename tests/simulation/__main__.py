@@ -68,7 +68,7 @@ def parse() -> argparse.Namespace:
         "--level",
         choices=[*LEVELS, "all"],
         help="what to simulate: the Raft core alone, the full stack, the full stack with survivor_continues "
-        "or continue_alone, or whole evenings in rooms; 'all' alternates between them "
+        "or continue_alone, whole evenings in rooms, or a streamed game; 'all' alternates between them "
         "(default: all, or core with --seed)",
     )
     parser.add_argument("--jobs", type=int, default=1, help="number of worker processes (default: 1)")

@@ -148,7 +148,7 @@ def test_invalid_options_are_rejected(command, wrong, capsys):
     assert "error:" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("given", "levels"), [(["--seeds", "5"], list(LEVELS)), (["--seed", "2"], ["core"])])
+@pytest.mark.parametrize(("given", "levels"), [(["--seeds", "6"], list(LEVELS)), (["--seed", "2"], ["core"])])
 def test_all_levels_run_by_default_unless_a_single_seed_is_given(command, capsys, given, levels):
     assert command(*given, "--seconds", "1") == 0
     printed = capsys.readouterr().out

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from failover.raft.core import Core
+from failover.testing import FaultKind, Faults, Violation
+from failover.testing.simulation.simulated_network import Link
 from tests.simulation.support.core.plan import KINDS, Plan
 from tests.simulation.support.core.trial import Trial
 from tests.simulation.support.core_bugs import CORE_BUGS
 from tests.simulation.support.planted import STACK, Bug, look_for
-from tests.simulation.support.stack_bugs import STACK_BUGS
+from tests.simulation.support.stack_bugs import STACK_BUGS, uncommitted_state_is_adopted
+from tests.simulation.support.streams.trial import StreamTrial
 from tests.support.tiers import long
 
 
@@ -18,6 +23,20 @@ from tests.support.tiers import long
 )
 def test_a_planted_bug_is_found(bug):
     assert look_for(bug).how is not None, f"the bug was not detected within {bug.seeds_max} seeds"
+
+
+def test_a_planted_bug_that_adopts_an_uncommitted_move_is_found_as_a_repeated_move(monkeypatch):
+    """The same bug also loses events and repeats timers, so this skips the seeds in which it does that first."""
+    uncommitted_state_is_adopted(monkeypatch)
+    kinds = frozenset({FaultKind.CRASH_HOST, FaultKind.RESTART})
+    faults = Faults(every_s=0.2, kinds=kinds, link=Link(delay_s=(0.02, 0.04), loss=0.25), sqlite_fraction=0.0)
+    for seed in range(40):
+        try:
+            StreamTrial(seed, faults, seconds=10, members=3, events="rare events", move_probability=1.0).run()
+        except Violation as violation:
+            if re.match(r"a call took effect twice: step \d+ \(move", str(violation)):
+                return
+    pytest.fail("no seed repeated a move")
 
 
 BY_EFFECT = (

@@ -22,12 +22,20 @@ SEEDS = {
     "stack": (1, 4, 8, 10, 13, 15, 16, 17, 27, 32),
     "forks": tuple(range(12)),
     "evenings": (0, 7, 18, 39, 5007, 5025, 6157, 7061),
+    "streams": tuple(range(5)),
     "survivor": (*range(12), 10250),  # in 10250, the leader compacts faster than a learner installs a snapshot
 }
 """The seeds that CI runs. No test depends on which events they contain."""
-BATCH_SIZE = {"core": 300, "stack": 80, "survivor": 100, "forks": 100, "evenings": 200}
+BATCH_SIZE = {"core": 300, "stack": 80, "survivor": 100, "forks": 100, "evenings": 200, "streams": 200}
 """The number of consecutive seeds in the long tier, which is enough for every kind of event to occur."""
-INCONCLUSIVE_SHARE_MAX = {"core": 1 / 20, "stack": 1 / 10, "survivor": 1 / 10, "forks": 1 / 10, "evenings": 1 / 10}
+INCONCLUSIVE_SHARE_MAX = {
+    "core": 1 / 20,
+    "stack": 1 / 10,
+    "survivor": 1 / 10,
+    "forks": 1 / 10,
+    "evenings": 1 / 10,
+    "streams": 1 / 10,
+}
 """The limit on the share of runs that cannot check liveness, because the healthy members lost their quorum."""
 
 
@@ -75,6 +83,7 @@ def test_the_median_election_takes_under_a_second_and_none_takes_fifteen():
         case("core", (4, 9, 10)),
         case("forks", (1,)),
         case("evenings", (7,)),
+        case("streams", (1,)),
         case("stack", (27,)),  # has storage files
         *(case("stack", (seed,), is_long=True) for seed in (3, 5, 11, 16, 20)),
     ],

@@ -11,13 +11,15 @@ from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.answers import GuestAnswer, Outcome
 from failover.rooms.session.session import Session, SessionState
 from failover.testing import FaultKind, Faults, Violation, simulate
-from tests.simulation.support.taps import Taps
+from failover.testing.simulation.simulated_network import Link
+from tests.simulation.support.taps import StreamedTaps, Taps
 from tests.support.tiers import long
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
 MORE_SEEDS = [range(start, start + 25) for start in range(100, 300, 25)]
 PARTITIONS = Faults(every_s=4.0, kinds=frozenset({FaultKind.PARTITION, FaultKind.HEAL}))
 SLOW_LINKS = Faults(kinds=frozenset({FaultKind.SLOW_LINK, FaultKind.HEAL}))
+SLOW_DISKS = Faults(kinds=frozenset({FaultKind.SLOW_DISK}), link=Link(delay_s=(0.02, 0.06)))
 QUITS = Faults(kinds=frozenset({FaultKind.CLOSE, FaultKind.RESTART}))
 
 
@@ -31,6 +33,16 @@ def test_guests_lose_and_repeat_no_move(seeds):
 @pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
 def test_players_who_continue_alone_lose_no_move_without_consent(seeds):
     assert simulate(Taps, guests=2, splits=True, seeds=seeds).counts["Rejoined"] > 0
+
+
+def test_a_guests_retry_that_shares_its_log_entry_with_streamed_ticks_is_no_violation():
+    retries = 0
+    for seed in range(20):
+        report = simulate(StreamedTaps, guests=4, members=2, faults=SLOW_DISKS, seeds=[seed], seconds=5)
+        retries += report.counts["guest's retry applied"]
+        if retries >= 6:
+            return
+    pytest.fail(f"only {retries} retries were applied")
 
 
 class Impatient(OpenDiary):
@@ -81,7 +93,8 @@ def test_laptops_become_screens_if_the_phones_need_every_seat():
 
 
 @pytest.mark.parametrize("is_forgotten", [int.__eq__, *long(int.__lt__)], ids=["the last call", "earlier calls"])
-def test_a_planted_bug_that_repeats_a_guests_move_is_found(is_forgotten, monkeypatch):
+@pytest.mark.parametrize("game", [Taps, StreamedTaps])
+def test_a_planted_bug_that_repeats_a_guests_move_is_found(game, is_forgotten, monkeypatch):
     run_once = guests.run_once
 
     def run_again(draft, call, dispatch):
@@ -92,10 +105,11 @@ def test_a_planted_bug_that_repeats_a_guests_move_is_found(is_forgotten, monkeyp
 
     monkeypatch.setattr(guests, "run_once", run_again)
     with pytest.raises(Violation, match=r"(?s)of phone \d changed the room twice.*guests=4"):
-        simulate(Taps, guests=4, faults=SLOW_LINKS, seeds=range(20))
+        simulate(game, guests=4, faults=SLOW_LINKS, seeds=range(20))
 
 
-def test_a_planted_bug_that_takes_a_new_call_for_a_retry_is_found(monkeypatch):
+@pytest.mark.parametrize("game", [Taps, *long(StreamedTaps)])
+def test_a_planted_bug_that_takes_a_new_call_for_a_retry_is_found(game, monkeypatch):
     run_once = guests.run_once
 
     def skip_some(draft, call, dispatch):
@@ -105,7 +119,7 @@ def test_a_planted_bug_that_takes_a_new_call_for_a_retry_is_found(monkeypatch):
 
     monkeypatch.setattr(guests, "run_once", skip_some)
     with pytest.raises(Violation, match="confirmed moves were lost: call"):
-        simulate(Taps, guests=1, members=1, faults=Faults.none(), seconds=5)
+        simulate(game, guests=1, members=1, faults=Faults.none(), seconds=5)
 
 
 def test_a_planted_bug_that_deletes_a_saved_room_is_found(monkeypatch):

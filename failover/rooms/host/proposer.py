@@ -85,6 +85,7 @@ class Proposer:
         is_resuming: Whether this host has just opened a saved room, rather than taken over a running one.
         streamed: The streamed states that this member has received.
         stream: Shows a state to all players. It returns False instead if this member is about to close.
+        on_command: Receives each command, with the working states before and after it.
     """
 
     def __init__(
@@ -97,6 +98,7 @@ class Proposer:
         is_resuming: bool,
         streamed: StreamedStates,
         stream: Callable[[StreamedState], bool],
+        on_command: Callable[[Command, RoomState, RoomState], None],
     ) -> None:
         self._schema = schema
         self._host = host
@@ -121,6 +123,7 @@ class Proposer:
         self._encoded_revision = self._room.revision
         self._streamed = streamed
         self._stream = stream
+        self._on_command = on_command
         self._checkpoints = Checkpoints(self._room)
         self._agreed = host.version
         """The cluster's version when the working state was last reset, which selects the encoding."""
@@ -287,6 +290,7 @@ class Proposer:
         if self._checkpoints.events and isinstance(command, commands.Members | commands.Enter):
             await self._propose(commands.Tick())  # a player gets all the events of the change in which they arrive
         room, answer = self._run(command, sender)
+        self._on_command(command, self._room, room)
         return await self._propose_result(room, answer, record_of(command, answer), request)
 
     def _run(

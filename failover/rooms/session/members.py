@@ -63,7 +63,14 @@ async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) ->
 
     is_resuming = link.publisher.latest is None
     proposer = Proposer(
-        options.schema, host, log, live, is_resuming=is_resuming, streamed=link.streamed, stream=stream
+        options.schema,
+        host,
+        log,
+        live,
+        is_resuming=is_resuming,
+        streamed=link.streamed,
+        stream=stream,
+        on_command=runtime.on_command,
     )
     runner: CommandRunner = proposer
     tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]

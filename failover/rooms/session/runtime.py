@@ -13,6 +13,8 @@ import failover
 from failover import Member, Storage, Surroundings
 from failover.logs import player_logger
 from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.commands import Command
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import log_bug
 from failover.rooms.rules.schema import Schema
@@ -62,6 +64,9 @@ class Runtime:
     def print_line(self, text: str) -> None:
         """Show a line to the player. The log would not do, because a program may have directed it to a file."""
         output.print_line(text)
+
+    def on_command(self, command: Command, before: RoomState, after: RoomState) -> None:
+        """Observe a command that this host has run on its working state. Only a simulation needs to."""
 
     def on_bug(self, name: str, error: BaseException) -> None:
         """Report an unexpected exception in a method of the game."""

@@ -2,6 +2,7 @@
 
 "survivor" is the full stack with `survivor_continues`, in short runs of small clusters that crash often. In
 "forks", the players also continue alone and rejoin. "evenings" runs whole rooms, whose players come and go.
+"streams" runs a room with streamed ticks.
 
 A `Variation` reduces the run that a seed generates: it can shorten the fault phase, disable faults, or start with
 fewer members. Every variation can be expressed as command-line options, so every run can be replayed.
@@ -24,6 +25,7 @@ from tests.simulation.support.core.plan import FAULT_WEIGHTS, Plan
 from tests.simulation.support.core.simulation import Faults as CoreFaults
 from tests.simulation.support.core.trial import FAULT_PHASE_S, Trial
 from tests.simulation.support.evenings import trial as evenings
+from tests.simulation.support.streams import trial as streams
 
 CALM = ("loss", "double", "late", "disk", "clocks")
 """Background faults of the network, disks and clocks that `--calm` can disable."""
@@ -177,6 +179,13 @@ def evening_trial(seed: int, variation: Variation, trace: Trace | None) -> Runna
     )
 
 
+def stream_trial(seed: int, variation: Variation, trace: Trace | None) -> Runnable:
+    faults = varied(streams.draw_faults(seed), variation)
+    seconds = variation.seconds or streams.FAULT_PHASE_S
+    return streams.new_trial(seed, faults=faults, seconds=seconds, members=variation.members, trace=trace)
+
+
+STREAM_FAULTS = tuple(sorted(kind.value for kind in (*streams.USUAL_FAULTS, *streams.OCCASIONAL_FAULTS)))
 LEVELS = {
     "core": Level(
         "core",
@@ -244,5 +253,19 @@ LEVELS = {
         evening_trial,
         evenings.friend_count,
         lines_shown=150,
+    ),
+    "streams": Level(
+        "streams",
+        streams.FAULT_PHASE_S,
+        STREAM_FAULTS,
+        (
+            *STREAM_FAULTS, "lost", "restarted", "GenerationBegan", "Rejoined", "ran a timer", "reply received",
+            "event received", "result received", "guest's move confirmed", "view ahead of the log",
+            "view went back",
+        ),
+        150,
+        stream_trial,
+        streams.member_count,
+        lines_shown=40,
     ),
 }  # fmt: skip

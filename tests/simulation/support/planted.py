@@ -19,11 +19,13 @@ from tests.simulation.support.core.plan import Plan
 from tests.simulation.support.core.rules import CoreRules
 from tests.simulation.support.core.trial import Trial
 from tests.simulation.support.forks import ForkTrial
+from tests.simulation.support.streams import trial as streams
 
 Patch = pytest.MonkeyPatch
 Plant = Callable[[Patch], None]
 STACK = "stack"
 FORKS = "forks"
+STREAMS = "streams"
 CORE_SEEDS_MAX, STACK_SEEDS_MAX = 60, 24
 
 
@@ -33,11 +35,11 @@ class Bug:
 
     plant: Plant
     kind: str
-    """The kind of `Plan` for the core simulator, or `STACK` or `FORKS` for complete members."""
+    """The kind of `Plan` for the core simulator, or `STACK`, `FORKS` or `STREAMS` for complete members."""
     first_seed: int = 0
     """A seed that exposes the bug early. The search wraps around, so a stale value only slows it down."""
     options: dict[str, Any] = field(default_factory=dict)
-    """Keyword arguments for `ClusterTrial`; used only by the full-stack simulator."""
+    """Keyword arguments for the trial; used only with `STACK` and `STREAMS`."""
 
     def run(self, seed: int) -> None:
         """Run one seed of the kind of run that exposes this bug."""
@@ -45,6 +47,8 @@ class Bug:
             ClusterTrial(seed, **self.options).run()
         elif self.kind == FORKS:
             ForkTrial(seed).run()
+        elif self.kind == STREAMS:
+            streams.new_trial(seed, **self.options).run()
         else:
             Trial(seed, plan=Plan.draw(seed, self.kind)).run()
 
@@ -78,7 +82,8 @@ def look_for(bug: Bug, *, by_effect: bool = False) -> Found:
             detected.
     """
     began = time.monotonic()
-    detection = Violation if bug.kind in (STACK, FORKS) else AssertionError  # a Violation is an AssertionError too
+    # A Violation is an AssertionError too.
+    detection = Violation if bug.kind in (STACK, FORKS, STREAMS) else AssertionError
     with Patch.context() as patch:
         bug.plant(patch)
         if by_effect:

@@ -85,7 +85,14 @@ class Mixture:
     given_s: Counter[str] = field(default_factory=Counter)
     given: Counter[str] = field(default_factory=Counter)
     mean_s: dict[str, float] = field(
-        default_factory=lambda: {"core": 0.3, "stack": 1.0, "survivor": 1.0, "forks": 2.0, "evenings": 2.0}
+        default_factory=lambda: {
+            "core": 0.3,
+            "stack": 1.0,
+            "survivor": 1.0,
+            "forks": 2.0,
+            "evenings": 2.0,
+            "streams": 1.0,
+        }
     )
     """Moving average of the wall-clock time of one run, by level."""
 

@@ -17,6 +17,8 @@ from failover.node.runtime.event_queue import EventQueue
 from failover.raft.core import Core
 from failover.raft.member_state import MemberState
 from failover.raft.survivor import Survivor
+from failover.rooms.host.checkpoints import Checkpoints
+from failover.rooms.protocol.streamed import StreamedState
 from failover.state.deduplication import IdempotencyTable
 from failover.state.replica import Replica
 from failover.storage.memory import MemoryStorage
@@ -27,7 +29,7 @@ from tests.simulation.support.core_bugs import (
     restart_forgets_promises,
     votes_while_promised,
 )
-from tests.simulation.support.planted import FORKS, STACK, Bug
+from tests.simulation.support.planted import FORKS, STACK, STREAMS, Bug
 
 
 def silence_counts_as_an_exit(patch: pytest.MonkeyPatch) -> None:
@@ -146,6 +148,16 @@ def unapplied_moves_do_not_count(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Replica, "preview_moves", lambda self, entries: [])
 
 
+def uncommitted_state_is_adopted(patch: pytest.MonkeyPatch) -> None:
+    """A new host continues from a streamed state whose moves, timers or events are not in the log."""
+    patch.setattr(StreamedState, "can_adopt", StreamedState.can_show)
+
+
+def ticks_never_wait_for_the_log(patch: pytest.MonkeyPatch) -> None:
+    """A host keeps streaming while nothing is committed."""
+    patch.setattr(Checkpoints, "is_far_ahead", lambda *_: False)
+
+
 PAUSES = Faults(
     every_s=0.3,
     kinds=frozenset(
@@ -161,7 +173,10 @@ PAIR = {
     "survivor_continues": True,
     "faults": Faults(every_s=0.4, kinds=frozenset({FaultKind.CUT_HOST, FaultKind.HEAL}), sqlite_fraction=0.0),
 }
+HUNG_DISKS = Faults(kinds=frozenset({FaultKind.HANG_DISK}), sqlite_fraction=0.0)
 STACK_BUGS = (
+    Bug(uncommitted_state_is_adopted, STREAMS),
+    Bug(ticks_never_wait_for_the_log, STREAMS, 0, {"faults": HUNG_DISKS}),
     Bug(side_without_a_quorum_gives_up, FORKS),
     Bug(unapplied_moves_do_not_count, FORKS, 21),
     Bug(silence_counts_as_an_exit, STACK, 0, PAIR),

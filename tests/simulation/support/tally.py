@@ -17,6 +17,8 @@ from tests.simulation.support.levels import LEVELS, Variation
 from tests.simulation.support.planted import Found, look_for
 from tests.simulation.support.runs import Run
 from tests.simulation.support.stack_bugs import STACK_BUGS
+from tests.simulation.support.streams.rollbacks import Migration, summarize
+from tests.simulation.support.streams.trial import StreamResult
 
 PROGRESS_EVERY_S = 5.0
 LINE_MAX = 220
@@ -36,6 +38,7 @@ class Tally:
     committed: int = 0
     elected_s: dict[str, list[float]] = field(default_factory=lambda: {name: [] for name in LEVELS})
     failures: list[Run] = field(default_factory=list)
+    migrations: list[Migration] = field(default_factory=list)
     _said: float = 0.0
 
     @property
@@ -59,6 +62,8 @@ class Tally:
             self.tenures += run.outcome.tenures
             self.committed += run.outcome.committed
             self.elected_s[run.level].append(run.outcome.elected_s)
+        if isinstance(run.outcome, StreamResult):
+            self.migrations += run.outcome.migrations
 
     def progress(self) -> None:
         """Print a progress line, at most once every `PROGRESS_EVERY_S`."""
@@ -92,6 +97,8 @@ class Tally:
                 CONSOLE.print(
                     f"time to elect a host: p50 {middle:.3f} s, p99 {late:.3f} s, longest {elected[-1]:.3f} s"
                 )
+        for line in summarize(self.migrations):
+            CONSOLE.print(line)
         CONSOLE.print(
             f"{self.seeds} seeds in {self.wall_s:.0f} s, {self.simulated_s / 3600:.2f} simulated hours, "
             f"{self.simulated_s / self.wall_s:.0f} simulated s per s, {self.tenures} host sessions, "

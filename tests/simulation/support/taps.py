@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from failover.rooms import Game, InvalidMove, action, move, timer
+from failover.rooms import Game, InvalidMove, action, move, tick, timer
 
 
 @dataclass
@@ -38,3 +38,9 @@ class Taps(Game[Score]):
     @timer
     def finish(self, score, ctx):
         ctx.end()
+
+
+class StreamedTaps(Taps):
+    @tick(30, stream=True)
+    def fade(self, score, ctx, dt):
+        score.taps = {key: each - 1 for key, each in score.taps.items()}

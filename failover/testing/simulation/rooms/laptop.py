@@ -21,6 +21,8 @@ from failover.node.runtime.surroundings import Surroundings
 from failover.rooms import saved
 from failover.rooms.failures import describe
 from failover.rooms.guests.server import GatewayServer
+from failover.rooms.protocol.commands import Command
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import SavedRoom
@@ -261,6 +263,10 @@ class RoomProcess(MemberProcess, Runtime):
 
     def print_line(self, text: str) -> None:
         """Print nothing, because the trace already shows the member's events."""
+
+    def on_command(self, command: Command, before: RoomState, after: RoomState) -> None:
+        """Pass the command to the ledger."""
+        self._party.ledger.record_command(command, before, after)
 
     def on_bug(self, name: str, error: BaseException) -> None:
         """Fail the run."""
