@@ -109,14 +109,17 @@ async def test_a_rare_event_does_not_wait_for_the_next_checkpoint(party):
     assert max(delays) <= 2
 
 
-async def test_a_new_host_continues_from_the_newest_tick_and_its_time(party, nursery, caplog):
+async def test_a_new_host_continues_from_the_newest_tick_and_its_time(party, nursery):
     ada, _, cyn = await party.match(Streamed)
     await until_unlogged(cyn, [12])
     nursery.start_soon(ada.crash)
-    ticks = await frames(cyn, 5)
+    ticks, times = [], []
+    for _ in range(300):
+        ticks += await frames(cyn, 0.02)
+        times.append(cyn.room.view_time)
     assert steps(ticks) <= {0, 1, 2, 3}
     assert ticks[-1] - ticks[0] > 200
-    assert "raised an exception" not in caplog.text  # the tick asserts that the time never goes back
+    assert times == sorted(times)
 
 
 async def test_events_from_every_tick_arrive_once_and_in_order_across_a_migration(party):
