@@ -1,11 +1,14 @@
 """What `@tick(60, stream=True)` shows early, what it commits, and what a new host continues from."""
 
 import itertools
+from contextlib import suppress
 
 import pytest
 import trio
 
+from failover import FailoverError
 from failover.rooms import GameEvent, Split, move, saved_rooms, tick
+from failover.rooms.values.conversion import encode
 from tests.integration.rooms.support.links import limit_upload
 from tests.unit.rooms.support.loops import Runner
 
@@ -234,3 +237,26 @@ async def test_a_host_whose_rules_do_not_stream_ends_the_branch(party):
     await ada.close()
     ada = await party.open(Runner, "Ada", saved_rooms(Runner)[0])
     assert not log_of(ada).room.branch
+
+
+async def test_a_streamed_move_that_the_cluster_skips_is_not_kept(party):
+    """The library skips Cyn's last moves, because her removal is ahead of them in the log."""
+    ada, ben, cyn, _ = await party.match(Noisy, ["Ada", "Ben", "Cyn", "Dev"])
+    limit_upload(party, ada, 100, delay_s=0.04)
+    member = cyn.room._link.member
+
+    async def keep_marking():
+        with suppress(FailoverError):
+            while True:
+                await member.request(encode(["move", 1, "mark", encode({})]))
+
+    async with trio.open_nursery() as nursery:
+        for _ in range(4):
+            nursery.start_soon(keep_marking)
+            await trio.sleep(0.01)
+        await ada.room.kick("Cyn")
+    await ben.room.send(Noisy.finish)
+    assert log_of(ben).last_rejected
+    emitted = ben.emitted()
+    assert len(ben.room.view.alarms) == emitted.count("marked")
+    assert [each for each in emitted if each != "marked"] == list(range(1, shown(ben) + 1))
