@@ -41,6 +41,11 @@ def diff(old: bytes, new: bytes) -> Delta:
     return delta
 
 
+def diff_aligned(old: bytes, new: bytes) -> Delta:
+    """Like `diff`, but faster, because it finds only what has kept its distance from the start or the end."""
+    return _refine(old, [new])
+
+
 def _search(old: bytes, new: bytes) -> Delta:
     """Find the long runs that the two have in common, wherever they have moved."""
     delta: Delta = []

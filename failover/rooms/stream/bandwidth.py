@@ -81,6 +81,7 @@ class _Loss:
 
     def __init__(self) -> None:
         self._since = -math.inf
+        self._sent = 0
         self._sent_before = 0
         self._size = 0
         self._count = 0
@@ -88,15 +89,16 @@ class _Loss:
 
     def add(self, fragment: Fragment, now: float) -> float | None:
         """Record an arrival. Return the throughput if it ends a second sample in a row with heavy loss."""
+        self._sent = max(self._sent, fragment.sent_bytes)
         self._size += fragment.wire_size
         self._count += 1
         if self._count < LOSS_SAMPLE_COUNT or now < self._since + LOSS_SAMPLE_S:
             return None
-        is_heavy = self._size < (1 - HEAVY_LOSS) * (fragment.sent_bytes - self._sent_before)
+        is_heavy = self._size < (1 - HEAVY_LOSS) * (self._sent - self._sent_before)
         throughput = self._size / (now - self._since) if is_heavy and self._was_heavy else None
         self._was_heavy = is_heavy
         self._since = now
-        self._sent_before = fragment.sent_bytes
+        self._sent_before = self._sent
         self._size = self._count = 0
         return throughput
 

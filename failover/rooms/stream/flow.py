@@ -12,13 +12,15 @@ from collections import deque
 
 from failover.rooms.stream.messages import HEADERS_SIZE, KEEP, RATE_MAX, REPORT_NOW, REPORT_S, Fragment, Report
 
-SHARED_WINDOW = 16_000
+SHARED_WINDOW = 12_000
 """The bytes that all receivers together can be sent before any report. The last state may exceed it."""
 FIRST_BURSTS_MAX = 64_000
 """If one state for every receiver takes more than this, a probe must be answered first."""
 LATE_S = 0.06
 LATE_GROWTH = 1.05
 """A report that is `LATE_S` late lets the window grow only by this factor, and by one fragment's headers."""
+STARTUP_S = 2.0
+"""A receiver cannot detect a queue that its first datagrams met. For this long, a late report pauses the flow."""
 STALL_S = 0.5
 """The window also holds what was acknowledged in a round trip plus this time, so it outlasts a Wi-Fi stall."""
 REPORTS_MAX = 256
@@ -44,6 +46,7 @@ class Flow:
         self._began_at = now
         self._sent_at = -math.inf
         self._ready_at = now
+        self._paused_until = now
         self._rate = RATE_MAX
         self._sent_bytes = 0
         self._acknowledged_bytes = 0
@@ -56,7 +59,8 @@ class Flow:
     def is_ready(self, receivers: int, now: float) -> bool:
         """Return whether the rate and the window allow another state."""
         in_flight = self._sent_bytes - self._acknowledged_bytes
-        return now >= self._ready_at and in_flight < self._window + SHARED_WINDOW / receivers
+        has_room = in_flight < self._window + SHARED_WINDOW / receivers
+        return has_room and now >= max(self._ready_at, self._paused_until)
 
     def can_carry(self, size: int, receivers: int) -> bool:
         """Return whether a burst of this many bytes is acceptable."""
@@ -103,7 +107,13 @@ class Flow:
         while self._reports[0][0] < now - self._round_trip_min_s - STALL_S:
             self._reports.popleft()
         window = report.sent_bytes - self._reports[0][1]
-        if round_trip_s > self._round_trip_min_s + LATE_S:
+        queue_s = round_trip_s - self._round_trip_min_s
+        if queue_s <= LATE_S:
+            self._paused_until = now
+        else:
+            is_overloaded = report.rate < self._rate and queue_s > 2 * LATE_S
+            if is_overloaded or now < self._began_at + STARTUP_S:
+                self._paused_until = now + min(queue_s, STALL_S)
             # A queue must not enlarge the window, and a stall must not shrink it.
             window = min(max(window, self._window), int(LATE_GROWTH * self._window) + HEADERS_SIZE)
         self._window = window

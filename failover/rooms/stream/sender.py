@@ -15,7 +15,7 @@ from failover.net.peer import relay
 from failover.net.rate_limit import TokenBucket
 from failover.net.relay.quotas import Limits
 from failover.node.member_internals import HostInternals
-from failover.rooms.protocol.delta import diff
+from failover.rooms.protocol.delta import diff, diff_aligned
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.stream.bases import Bases
@@ -32,6 +32,10 @@ RELAYED_BYTES_PER_S = 0.75 * min(relay.BYTES_PER_S, Limits().client_bytes_per_s)
 """For all relayed receivers together. A relay drops whatever exceeds a sender's quota, including heartbeats."""
 SHARED_BASES = 3
 """A receiver can share a delta from any of this many of its newest bases. An older base makes a larger delta."""
+ALIGNED_SIZE_MAX = 50_000
+ALIGNED_COUNT = 15
+ALIGNED_EXCESS = 1.1
+"""A full search is followed by up to `ALIGNED_COUNT` aligned deltas, while they are at most this much larger."""
 IDLE_S = 1.0
 """After this long without a state, the committed state is a better base than the reported ones."""
 
@@ -49,6 +53,8 @@ class StateSender:
         """The other computers that are connected in `_room`."""
         self._number = 0
         self._sent_at = -math.inf
+        self._searched_size = 0
+        self._aligned_left = 0
         self._relayed = TokenBucket(RELAYED_BYTES_PER_S, RELAYED_BYTES_PER_S * BURST_S, trio.current_time())
 
     async def run(self) -> NoReturn:
@@ -109,11 +115,25 @@ class StateSender:
         deltas: dict[Flow, list[bytes]] = {flow: [] for flow in flows}
         while votes := [key for keys in choices.values() for key in keys]:
             base = max(reversed(votes), key=votes.count)
-            parts = split_delta(base, diff(states[base], state))
+            parts = self._encode(base, state)
             for flow in [each for each, keys in choices.items() if base in keys]:
                 deltas[flow] = parts
                 del choices[flow]
         return deltas
+
+    def _encode(self, base: int, state: bytes) -> list[bytes]:
+        """Return the parts of a delta. Most ticks change values in place, which makes a search needless."""
+        old = self._bases.states[base]
+        # An aligned delta reads every byte, whereas the search leaps over what is unchanged.
+        if self._aligned_left and len(state) <= min(ALIGNED_SIZE_MAX, 10 * self._searched_size):
+            self._aligned_left -= 1
+            parts = split_delta(base, diff_aligned(old, state))
+            if sum(map(len, parts)) <= ALIGNED_EXCESS * self._searched_size:
+                return parts
+        parts = split_delta(base, diff(old, state))
+        self._searched_size = sum(map(len, parts))
+        self._aligned_left = ALIGNED_COUNT
+        return parts
 
     def _admit(self, flow: Flow, parts: list[bytes], now: float) -> bool:
         """Return whether to send a delta, and if so, charge it to the relays' quota."""

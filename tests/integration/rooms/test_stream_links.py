@@ -103,6 +103,15 @@ async def test_slow_uploads_with_deep_buffers_keep_the_view_fresh_and_the_host_i
     assert not any(each.seen(*DISRUPTIONS) for each in laptops)
 
 
+async def test_the_first_ticks_do_not_flood_a_very_slow_upload(party):
+    laptops = await party.lobby(noise())
+    limit_upload(party, laptops[0], 0.5, queue_s=10, delay_s=0.02)
+    await trio.sleep(1)
+    await start(laptops)
+    await trio.sleep(3)
+    assert not any(each.seen(*DISRUPTIONS) for each in laptops)
+
+
 async def test_a_slow_download_is_reported_and_slows_no_other_player(party):
     ada, ben, cyn = await party.lobby(noise(size=900))
     limit_download(party, cyn, 0.14, queue_s=10)

@@ -8,6 +8,7 @@ import pytest
 
 from failover.net.diagnostics.faulty_link import AccessLink
 from failover.net.link_profiles import find_profile
+from failover.rooms.protocol.delta import diff_aligned, patch_untrusted
 from failover.rooms.stream import bases
 from failover.rooms.stream.bases import Bases
 from failover.rooms.stream.flow import Flow
@@ -135,6 +136,14 @@ def test_a_silent_receiver_gets_only_probes_until_it_answers():
     path.run(1)
     assert path.run(4) > 0.95
     assert path.reporter.slow_at < 0
+
+
+def test_an_aligned_delta_is_exact_wherever_the_data_has_moved():
+    rng = random.Random(1)
+    for _ in range(2000):
+        old = b"".join(rng.choices([bytes(20), b"a", rng.randbytes(20)], k=rng.randrange(6)))
+        new = old[: rng.randrange(80)] + bytes(rng.randrange(40)) + old[rng.randrange(80) :]
+        assert patch_untrusted(old, diff_aligned(old, new), 1000) == new
 
 
 def fragments(number, base, delta):
