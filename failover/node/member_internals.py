@@ -9,13 +9,23 @@ from typing import Any, Protocol
 
 from failover.ids import Epoch, MemberId
 from failover.net.addresses import Address, AnyAddress, RelayedAddress
-from failover.net.frames import Direction
+from failover.net.datagram import FRAMES_SIZE_MAX
+from failover.net.frames import STREAM_SIZE_MAX, Direction
 from failover.net.interfaces import Networks
+from failover.net.peer import relay
+from failover.net.peer.unreliable_rate import OVERHEAD_SIZE
+from failover.net.relay.quotas import Limits
 from failover.node.components import Components
 from failover.node.hosting.host import Host
 from failover.node.requests.unreliable import Handler
 from failover.raft.core import Core
 from failover.raft.status import CoreStatus, FollowerStatus
+
+STREAM_BODY_MAX = STREAM_SIZE_MAX
+STREAM_OVERHEAD = OVERHEAD_SIZE + FRAMES_SIZE_MAX - STREAM_SIZE_MAX
+"""The bytes that an IP packet adds to the body of a stream message."""
+RELAY_BYTES_PER_S = min(relay.BYTES_PER_S, Limits().client_bytes_per_s)
+"""How much a member, or a relay server with the default quotas, forwards for one sender."""
 
 
 class _Member(Protocol):
@@ -160,7 +170,7 @@ class HostInternals:
         return isinstance(self._engine.with_peers(lambda peers, _: peers.path_to(member)), RelayedAddress)
 
     def send_stream(self, bodies: Iterable[tuple[MemberId, bytes]]) -> None:
-        """Send unreliable messages of up to `STREAM_SIZE_MAX` bytes. The caller must limit their rate."""
+        """Send unreliable messages of up to `STREAM_BODY_MAX` bytes. The caller must limit their rate."""
         self._session.unreliable.send_stream(self._session.epoch, Direction.STREAM_FROM_HOST, bodies)
 
     def receiving_stream(self, handler: Handler) -> AbstractContextManager[None]:

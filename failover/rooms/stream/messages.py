@@ -6,9 +6,7 @@ from struct import Struct
 from typing import NamedTuple
 
 from failover import MalformedBytes
-from failover.net.datagram import FRAMES_SIZE_MAX
-from failover.net.frames import STREAM_SIZE_MAX
-from failover.net.peer.unreliable_rate import OVERHEAD_SIZE
+from failover.node.member_internals import STREAM_BODY_MAX, STREAM_OVERHEAD
 from failover.rooms.protocol.delta import Delta
 from failover.rooms.values.conversion import decode_untrusted, encode
 
@@ -16,8 +14,8 @@ _FRAGMENT = Struct("<QQBIBB")
 _REPORT = Struct("<QQI")
 _KEY = Struct("<q")
 
-DATA_SIZE_MAX = STREAM_SIZE_MAX - _FRAGMENT.size
-HEADERS_SIZE = OVERHEAD_SIZE + FRAMES_SIZE_MAX - DATA_SIZE_MAX
+DATA_SIZE_MAX = STREAM_BODY_MAX - _FRAGMENT.size
+HEADERS_SIZE = STREAM_OVERHEAD + _FRAGMENT.size
 """What a fragment takes on the wire in addition to its data."""
 FRAGMENTS_MAX = 64
 """A state is sent in one burst, and is lost with any of its fragments. A larger delta is left to the log."""
@@ -90,7 +88,7 @@ def parse_delta_untrusted(data: bytes) -> tuple[int, list[object]]:
 
 def parse_fragment_untrusted(body: bytes) -> Fragment:
     """Parse a message from the host. Raises MalformedBytes."""
-    if not _FRAGMENT.size <= len(body) <= STREAM_SIZE_MAX:
+    if not _FRAGMENT.size <= len(body) <= STREAM_BODY_MAX:
         raise MalformedBytes("a fragment has an invalid size")
     fragment = Fragment._make((*_FRAGMENT.unpack_from(body), body[_FRAGMENT.size :]))
     if not fragment.position < max(fragment.total, 1) <= FRAGMENTS_MAX:

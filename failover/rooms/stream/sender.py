@@ -11,10 +11,8 @@ from typing import NoReturn
 import trio
 
 from failover import Host, MalformedBytes, MemberId, Unreliable
-from failover.net.peer import relay
 from failover.net.rate_limit import TokenBucket
-from failover.net.relay.quotas import Limits
-from failover.node.member_internals import HostInternals
+from failover.node.member_internals import RELAY_BYTES_PER_S, HostInternals
 from failover.rooms.protocol.delta import diff, diff_aligned
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
@@ -28,7 +26,7 @@ from failover.rooms.stream.messages import (
     split_delta,
 )
 
-RELAYED_BYTES_PER_S = 0.75 * min(relay.BYTES_PER_S, Limits().client_bytes_per_s)
+RELAYED_BYTES_PER_S = 0.75 * RELAY_BYTES_PER_S
 """For all relayed receivers together. A relay drops whatever exceeds a sender's quota, including heartbeats."""
 SHARED_BASES = 3
 """A receiver can share a delta from any of this many of its newest bases. An older base makes a larger delta."""

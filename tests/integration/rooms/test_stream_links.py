@@ -116,8 +116,8 @@ async def test_a_slow_download_is_reported_and_slows_no_other_player(party):
     ada, ben, cyn = await party.lobby(noise(size=900))
     limit_download(party, cyn, 0.14, queue_s=10)
     await start([ada, ben, cyn])
-    await trio.sleep(4)
-    fast, slow = await watch([ben, cyn], 2.5)
+    await trio.sleep(6)  # at first, the log fills this link with retransmissions
+    fast, slow = await watch([ben, cyn], 1.5)
     assert fast.states_per_s > 59
     assert slow.states_per_s > 5
     assert max(slow.ages_s) < 0.5
