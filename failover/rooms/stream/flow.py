@@ -19,8 +19,10 @@ FIRST_BURSTS_MAX = 64_000
 LATE_S = 0.06
 LATE_GROWTH = 1.05
 """A report that is `LATE_S` late lets the window grow only by this factor, and by one fragment's headers."""
-STARTUP_S = 2.0
-"""A receiver cannot detect a queue that its first datagrams met. For this long, a late report pauses the flow."""
+PAUSE_S = 0.12
+"""A report that is this late, and lowers the rate, pauses the flow until the queue has drained."""
+STARTUP_S = 1.5
+"""A receiver cannot detect a queue that its first datagrams met. For this long, lateness alone causes a pause."""
 STALL_S = 0.5
 """The window also holds what was acknowledged in a round trip plus this time, so it outlasts a Wi-Fi stall."""
 REPORTS_MAX = 256
@@ -108,12 +110,11 @@ class Flow:
             self._reports.popleft()
         window = report.sent_bytes - self._reports[0][1]
         queue_s = round_trip_s - self._round_trip_min_s
-        if queue_s <= LATE_S:
+        if queue_s <= PAUSE_S:
             self._paused_until = now
-        else:
-            is_overloaded = report.rate < self._rate and queue_s > 2 * LATE_S
-            if is_overloaded or now < self._began_at + STARTUP_S:
-                self._paused_until = now + min(queue_s, STALL_S)
+        elif report.rate < self._rate or now < self._began_at + STARTUP_S:
+            self._paused_until = now + min(queue_s, STALL_S)
+        if queue_s > LATE_S:
             # A queue must not enlarge the window, and a stall must not shrink it.
             window = min(max(window, self._window), int(LATE_GROWTH * self._window) + HEADERS_SIZE)
         self._window = window
