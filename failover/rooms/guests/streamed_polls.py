@@ -24,7 +24,7 @@ from failover.rooms.protocol.view import RoomView
 
 GUEST_INTERVAL_S = 1 / 30
 """The least time between two views of one guest. It leaves half of the limit on polls for those after a call."""
-GATEWAY_INTERVAL_S = 1 / 180
+GATEWAY_INTERVAL_S = 1 / 120
 """The least time between the views of any two guests, which also bounds the cost of their HTTP requests."""
 REST_FACTOR = 5
 """The next view waits this many times as long as the last one took, because the ticks run on the same thread."""

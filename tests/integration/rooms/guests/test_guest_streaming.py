@@ -130,7 +130,7 @@ async def test_a_phone_whose_view_is_undone_continues_on_another_gateway_with_it
     assert len(await page.during(1)) > 20
 
 
-@pytest.mark.parametrize(("view_s", "views_max"), [(0, 200), (0.005, 50)])
+@pytest.mark.parametrize(("view_s", "views_max"), [(0, 140), (0.005, 50)])
 async def test_many_phones_share_a_bounded_number_of_views(wifi, monkeypatch, view_s, views_max):
     [tv] = await wifi.screens(1, Runners)
     runner, *_ = await start(wifi, tv, 12)
