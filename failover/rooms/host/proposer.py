@@ -163,7 +163,12 @@ class Proposer:
 
     async def advance(self, *, is_congested: bool) -> Proposal | None:
         """Run the timers and the tick that are due. Propose the change, unless there is none or it can wait."""
-        async with self._lock:
+        # `async with` would yield to trio, which polls for I/O, and so can lose the GIL to a busy renderer.
+        try:
+            self._lock.acquire_nowait()
+        except trio.WouldBlock:
+            await self._lock.acquire()
+        try:
             await self._catch_up()
             room, answer = self._run(commands.Tick(), None, self._ticker)
             with off_the_clock(self._host):
@@ -177,6 +182,8 @@ class Proposer:
                 self._reschedule()
                 return None
             return await self._propose_result(room, answer, b"", None)
+        finally:
+            self._lock.release()
 
     @property
     def is_far_ahead(self) -> bool:
@@ -315,7 +322,7 @@ class Proposer:
 
     def _stream_tick(self, room: RoomState) -> None:
         if room.inputs != self._room.inputs:
-            room = replace(room, input_revision=room.revision)
+            room = room.with_fields(input_revision=room.revision)
         is_streamed = self._ticker.last_run in self._schema.streamed_ticks
         state = self._checkpoints.record_tick(self._room, room, is_streamed=is_streamed)
         self._room = room

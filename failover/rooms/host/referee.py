@@ -81,7 +81,7 @@ class Referee:
         if draft.room is start:
             room = replace(room, time=time)
         else:
-            room = replace(draft.room, time=time, revision=room.revision + 1)
+            room = draft.room.with_fields(time=time, revision=room.revision + 1)
         return room, Answer(room.revision, outcome)
 
     def _dispatch(self, draft: Draft, command: Command, sender: bytes | None) -> object:

@@ -175,6 +175,12 @@ class RoomState:
         """The players and spectators who are in the room, connected or not. Bots are not included."""
         return [each for each in (*self.players, *self.spectators) if not each.is_bot and not each.has_left]
 
+    def with_fields(self, **changes: object) -> RoomState:
+        """Like `dataclasses.replace`, but unchecked and several times as fast, for code that runs in each tick."""
+        room = object.__new__(RoomState)
+        object.__setattr__(room, "__dict__", vars(self) | changes)
+        return room
+
     def find(self, player_id: bytes | None) -> Player | None:
         """Return the player, bot or spectator with this id, unless they have left."""
         everyone = (*self.players, *self.spectators)

@@ -50,7 +50,7 @@ class StreamedState(NamedTuple):
 
     def over(self, committed: RoomState) -> RoomState:
         """Return the room that players see. Its revision, events, timers and result are the committed ones."""
-        return replace(committed, game=self.game, constants=self.constants, time=self.time)
+        return committed.with_fields(game=self.game, constants=self.constants, time=self.time)
 
     def adopted(self, committed: RoomState) -> RoomState:
         """Return the room from which a host continues."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import replace
 from typing import Any
 
 from failover import FailoverError
@@ -97,7 +96,7 @@ class GameCaller:
             finished = schema.with_state(finished, data)
             inputs = ctx.inputs()
             if inputs != room.inputs and finished != room:
-                finished = replace(finished, inputs=inputs)
+                finished = finished.with_fields(inputs=inputs)
             return finished, value
         except InvalidMove:
             raise

@@ -238,7 +238,7 @@ class Schema:
     def with_state(self, room: RoomState, data: bytes) -> RoomState:
         """Return the room with a state that `self.state` has encoded."""
         constants = self.state.identities.record_for(data) if isinstance(self.state, ObjectStore) else b""
-        return dataclasses.replace(room, game=data, shape=self.state.shape, constants=constants)
+        return room.with_fields(game=data, shape=self.state.shape, constants=constants)
 
     def decode_live(self, players: Sequence[Player], values: Mapping[bytes, bytes]) -> dict[int, Any]:
         """Return the connected players' live values by seat, given their encodings by id."""
