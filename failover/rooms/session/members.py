@@ -50,9 +50,10 @@ async def open_room_member(
 async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) -> None:
     """Host a room under the protocol that its members have agreed on."""
     runtime = options.runtime
-    log = LoopLog(options.schema, runtime.on_bug, partial(runtime.log_problem, logging.WARNING), link.call_counts)
+    warn = partial(runtime.log_problem, logging.WARNING)
+    log = LoopLog(options.schema, runtime.on_bug, warn, link.call_counts)
     live = partial(link.live.latest, host.id)
-    sender = StateSender(host)
+    sender = StateSender(host, warn)
 
     def stream(state: StreamedState) -> bool:
         if link.is_closing:

@@ -6,6 +6,7 @@ Nothing is queued or retransmitted, because the next state replaces a lost one, 
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from typing import NoReturn
 
 import trio
@@ -19,6 +20,7 @@ from failover.rooms.protocol.view import RoomView
 from failover.rooms.stream.bases import Bases
 from failover.rooms.stream.flow import BURST_S, Flow
 from failover.rooms.stream.messages import (
+    DATA_SIZE_MAX,
     FRAGMENTS_MAX,
     HEADERS_SIZE,
     UNSTREAMABLE,
@@ -34,6 +36,8 @@ ALIGNED_SIZE_MAX = 50_000
 ALIGNED_COUNT = 15
 ALIGNED_EXCESS = 1.1
 """A full search is followed by up to `ALIGNED_COUNT` aligned deltas, while they are at most this much larger."""
+OVERSIZED_COUNT = 30
+"""This many oversized deltas in a row cause a warning. A few are normal when a level is loaded."""
 IDLE_S = 1.0
 """After this long without a state, the committed state is a better base than the reported ones."""
 
@@ -41,7 +45,10 @@ IDLE_S = 1.0
 class StateSender:
     """Streams the states of one period as host."""
 
-    def __init__(self, host: Host[RoomView]) -> None:
+    def __init__(self, host: Host[RoomView], warn: Callable[[str], None]) -> None:
+        self._warn = warn
+        self._oversized = 0
+        """How many deltas in a row have been too large to stream. It stops changing after the warning."""
         self._host = host
         self._internals = HostInternals(host)
         self._bases = Bases()
@@ -114,6 +121,7 @@ class StateSender:
         while votes := [key for keys in choices.values() for key in keys]:
             base = max(reversed(votes), key=votes.count)
             parts = self._encode(base, state)
+            self._check_size(parts)
             for flow in [each for each, keys in choices.items() if base in keys]:
                 deltas[flow] = parts
                 del choices[flow]
@@ -132,6 +140,17 @@ class StateSender:
         self._searched_size = sum(map(len, parts))
         self._aligned_left = ALIGNED_COUNT
         return parts
+
+    def _check_size(self, parts: list[bytes]) -> None:
+        if self._oversized == OVERSIZED_COUNT:
+            return
+        self._oversized = self._oversized + 1 if len(parts) > FRAGMENTS_MAX else 0
+        if self._oversized == OVERSIZED_COUNT:
+            self._warn(
+                f"the other players see only a few ticks a second, because the ticks change "
+                f"{sum(map(len, parts)):,} bytes, and at most {FRAGMENTS_MAX * DATA_SIZE_MAX:,} can be streamed; "
+                "change less of the state in each tick"
+            )
 
     def _admit(self, flow: Flow, parts: list[bytes], now: float) -> bool:
         """Return whether to send a delta, and if so, charge it to the relays' quota."""

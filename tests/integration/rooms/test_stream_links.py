@@ -1,5 +1,6 @@
 """How streamed ticks and live values travel between the computers of a room."""
 
+from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -10,6 +11,7 @@ from failover.rooms.stream import sender
 from failover.rooms.stream.flow import Flow
 from tests.integration.rooms.support.links import limit_download, limit_upload
 from tests.integration.rooms.support.streams import RATE, noise, watch
+from tests.support.relay import Relay
 
 DISRUPTIONS = (HostMigrated, Paused, PlayerChanged)
 
@@ -74,12 +76,15 @@ async def test_a_new_host_is_sent_an_unchanged_input_at_once(party, monkeypatch)
     assert others[0].room.view["live"][1:] == ["left", "left"]
 
 
-async def test_huge_deltas_are_left_to_the_log_until_they_shrink(party):
+async def test_huge_deltas_are_left_to_the_log_until_they_shrink(party, caplog):
     game = noise(size=80_000)
     ada, ben = await start(await party.lobby(game, ("Ada", "Ben")))
     host, player = await watch([ada, ben], 1.5)
     assert host.ticks_per_s > 58
     assert 2 < player.states_per_s < 7
+    await trio.sleep(3)
+    (warning,) = caplog.messages
+    assert "only a few ticks a second, because the ticks change 80," in warning
     await ben.room.send(game.resize, 10)
     await trio.sleep(0.2)
     (player,) = await watch([ben], 0.5)
@@ -134,6 +139,20 @@ async def test_a_relayed_player_stays_within_the_quota_of_the_relay(party):
     assert direct.states_per_s > 57
     assert 25 < relayed.states_per_s < 40
     assert not counters(ben)["relay: over the rate"]
+
+
+async def test_a_player_behind_the_relay_server_gets_a_steady_share_of_the_ticks(party, nursery):
+    relay = Relay(SimpleNamespace(air=party.air, _nursery=nursery))
+    game = noise(size=12_000)
+    ada = await party.open(game, "Ada", relay=relay.name)
+    ben = await party.open(game, "Ben", ada.room.code, relay=relay.name)
+    await trio.sleep(2)
+    party.air.blocked.add(frozenset((ada.transport.address, ben.transport.address)))
+    await trio.sleep(6)
+    await start([ada, ben])
+    screens = await watch([ada, ben], 3)
+    assert 25 < min(each.states_per_s for each in screens) < 40
+    assert not ada.seen(*DISRUPTIONS)
 
 
 async def test_live_values_go_at_the_full_rate_only_to_the_host_and_to_readers(party):

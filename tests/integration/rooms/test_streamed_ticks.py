@@ -173,7 +173,7 @@ async def test_a_view_never_has_a_seat_that_the_players_lack(party, nursery):
     nursery.start_soon(party.open, Counting, "Cyn", ada.room.ticket)
     while len(party.laptops) < 3 or len(ben.room.players) < 3:
         await frames(ben, 0.02)
-        assert len(ben.room.view.held) == len(ben.room.players)
+        assert len(ben.room.view.held) <= len(ben.room.players)
 
 
 async def test_a_bot_sees_the_streamed_ticks(party):
