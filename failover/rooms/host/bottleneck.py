@@ -33,7 +33,7 @@ class _Cause(NamedTuple):
 
 
 class Bottleneck:
-    """Adds up the time spent waiting for each cause. `tick_rate` is 0 for a game that has only timers."""
+    """Adds up the time spent waiting for each cause. `tick_rate` is 0 unless the game commits every tick."""
 
     def __init__(self, host: Host[RoomView], backlog: Backlog, tick_rate: float) -> None:
         self._host = host

@@ -12,7 +12,6 @@ from dataclasses import replace
 from operator import attrgetter
 from typing import NamedTuple
 
-from failover.rooms.host.draft import are_many
 from failover.rooms.protocol.state import Emitted, RoomState
 from failover.rooms.protocol.streamed import StreamedState, logged_fields
 
@@ -21,10 +20,13 @@ URGENT_INTERVAL_S = 0.2
 URGENT_BURST = 3
 """Players wait for events and timers, so this many are logged at once, and then one change per urgent interval."""
 POSTPONE_S = 0.05
+EVENTS_SIZE_MAX = 8_000
+"""Unlike states, events add up. A larger checkpoint would make a game on a slow link stop and go."""
+EVENT_OVERHEAD = 32
 LEAD_MAX_S = 1.0
 """The host waits while a tick has been uncommitted for this long."""
 
-_view_context = attrgetter("match", "players", "version", "shape", "types")
+_view_context = attrgetter("match", "players", "clock", "version", "shape", "types")
 
 
 class _Uncommitted(NamedTuple):
@@ -57,8 +59,10 @@ class Checkpoints:
             self._require_commit(before, after)
             self._is_urgent = True
             self.deadline = min(self.deadline, max(after.time, self._urgent_from))
-            if after.stage != before.stage or after.clock.is_stopped or are_many(self.events):
+            if after.stage != before.stage or after.clock.is_stopped:
                 self.force()
+            elif self.is_full:
+                self.deadline = min(self.deadline, after.time)
         return StreamedState(
             game=after.game,
             branch=after.branch,
@@ -70,6 +74,11 @@ class Checkpoints:
             inputs=after.inputs,
             input_revision=after.input_revision,
         )
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the next tick must wait until the checkpoint has been proposed."""
+        return sum(len(each.value) + EVENT_OVERHEAD for each in self.events) >= EVENTS_SIZE_MAX
 
     def force(self) -> None:
         """Make the checkpoint due now, even if the log is congested."""

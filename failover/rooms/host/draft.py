@@ -43,11 +43,6 @@ class Pace:
     timing: Timing = nullcontext
 
 
-def are_many(events: tuple[Emitted, ...]) -> bool:
-    """Return whether these events fill a change."""
-    return len(events) >= EMITS_MAX or sum(len(each.value) for each in events) >= PAYLOAD_MAX
-
-
 class Draft:
     """Holds the result of a command so far, and calls the game's code on it.
 
@@ -85,7 +80,8 @@ class Draft:
 
     def has_many_events(self) -> bool:
         """Return whether further moves and timers should wait for the next change, to keep this one small."""
-        return are_many(self.room.events)
+        events = self.room.events
+        return len(events) >= EMITS_MAX or sum(len(each.value) for each in events) >= PAYLOAD_MAX
 
     def call(self, name: str, player: Player | None = None) -> None:
         """Call `setup` or a hook that may refuse. Any failure is raised as InvalidMove."""

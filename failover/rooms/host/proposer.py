@@ -185,9 +185,10 @@ class Proposer:
         finally:
             self._lock.release()
 
-    @property
-    def is_far_ahead(self) -> bool:
-        """Whether the streamed ticks must wait for the log."""
+    def must_wait(self, *, is_congested: bool) -> bool:
+        """Return whether the ticks and timers must wait for a commit."""
+        if is_congested and (not self._schema.is_streamed or self._checkpoints.is_full):
+            return True
         return self._checkpoints.is_far_ahead(self._host.state.room, self._host.time)
 
     async def log_ticks(self) -> Proposal:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections import deque
 
-from failover import Host
+from failover import Host, MemberId
 from failover.node.member_internals import HostInternals
 from failover.rooms.protocol.view import RoomView
 
@@ -31,6 +31,8 @@ class Stragglers:
         """The time and the applied index of each review within the last `LAG_MAX_S`."""
         self._overdue_index = 0
         """The entries up to this index have been committed for at least `LAG_MAX_S`."""
+        self.behind: set[MemberId] = set()
+        """The followers that lack such an entry. They get no streamed ticks, which leaves the link to the log."""
 
     def review(self, now: float) -> None:
         """Send a snapshot to each follower that is far behind, if that is faster and loses no event."""
@@ -42,8 +44,10 @@ class Stragglers:
         while self._recent[0][0] <= now - LAG_MAX_S:
             _, self._overdue_index = self._recent.popleft()
         snapshot_size = 0
-        for member, follower in self._internals.followers().items():
-            if follower.received_index >= self._overdue_index or follower.silent_s > SILENT_S:
+        followers = self._internals.followers()
+        self.behind = {member for member, each in followers.items() if each.received_index < self._overdue_index}
+        for member, follower in followers.items():
+            if member not in self.behind or follower.silent_s > SILENT_S:
                 continue
             if not self._internals.is_delivering_to(member):
                 continue  # the link is not the cause, or a snapshot is already in transit

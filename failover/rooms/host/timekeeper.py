@@ -7,7 +7,6 @@ from typing import NoReturn
 import trio
 
 from failover import Host
-from failover.rooms.host import checkpoints
 from failover.rooms.host.backlog import Backlog
 from failover.rooms.host.bottleneck import Bottleneck
 from failover.rooms.host.proposer import Proposer
@@ -23,14 +22,11 @@ REST_SHARE = 0.1
 """A host that is behind still rests for this share of a tick's duration, in which it receives and runs moves."""
 
 
-async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer) -> NoReturn:
+async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer, stragglers: Stragglers) -> NoReturn:
     """Run the ticks and timers of the proposer's working state."""
     backlog = Backlog()
-    changes_per_s = sum(schema.tick_rates.values())
-    if schema.is_streamed:
-        changes_per_s = min(changes_per_s, 1 / checkpoints.INTERVAL_S)
+    changes_per_s = 0 if schema.is_streamed else sum(schema.tick_rates.values())
     bottleneck = Bottleneck(host, backlog, changes_per_s)
-    stragglers = Stragglers(host)
     while True:
         while (delay_s := proposer.deadline - host.time) > 0:
             with trio.move_on_after(max(delay_s, REST_MIN_S)):
@@ -38,16 +34,15 @@ async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer) ->
         began = trio.current_time()
         backlog.record_commits(host.state.index, began)
         is_congested = backlog.is_full(began)
-        must_wait = proposer.is_far_ahead if schema.is_streamed else is_congested
-        if must_wait:
+        if proposer.must_wait(is_congested=is_congested):
             await _wait_for_commit(proposer, backlog, bottleneck)
             proposer.log.on_throttled(trio.current_time() - began, bottleneck.explain)
             continue
         proposal = await proposer.advance(is_congested=is_congested)
         if proposal is not None:
             backlog.add(proposal.log_index, proposal.size, trio.current_time())
-            if schema.tick_rates:
-                stragglers.review(began)
+        if schema.is_streamed or (schema.tick_rates and proposal is not None):
+            stragglers.review(began)
         if proposer.deadline < host.time + REST_MIN_S:
             rest_s = REST_SHARE * (trio.current_time() - began)
             await trio.sleep(min(max(rest_s, REST_MIN_S), REST_MAX_S))

@@ -94,7 +94,6 @@ class Link:
         self.name = name
         self._plays = plays
         self._has_ticks = bool(schema.tick_rates)
-        self._is_streamed = schema.is_streamed
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None
         """Why this program's rules or this player do not fit the room, if they do not. This is final."""
@@ -225,17 +224,19 @@ class Link:
         self._publish()
         if self.misfit is None:
             self.state = LinkState.ENTERED
-        self._nursery.start_soon(self._publish_changes)
-        self._nursery.start_soon(self.live.run, self._member)
         receiver = StateReceiver(self._member, self._on_streamed)
-        if self._is_streamed:
-            self._nursery.start_soon(receiver.run)
+        self._nursery.start_soon(self._publish_changes, receiver)
+        self._nursery.start_soon(self.live.run, self._member)
         if self._has_ticks:
             self._nursery.start_soon(report_lag, self._member, self.notifier, receiver)
         await self.outbox.run(self._member, arrival_match, self._publish)
 
-    async def _publish_changes(self) -> NoReturn:
+    async def _publish_changes(self, receiver: StateReceiver) -> NoReturn:
+        is_receiving = False
         while True:
+            if self._member.state.room.branch and not is_receiving:  # the host's rules decide, not this program's
+                is_receiving = True
+                self._nursery.start_soon(receiver.run)
             self._publish()
             await self._member.state.changed.wait()
 

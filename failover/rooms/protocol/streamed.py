@@ -33,7 +33,7 @@ class StreamedState(NamedTuple):
     revision: int
     time: float
     show_after: int
-    """The revision that last changed the match or its players. A view must agree with `Room.players`."""
+    """The revision that last changed the match, its players or its clock, with which a view must agree."""
     adopt_after: int
     """The last revision that holds a move, a timer, an event, or anything else that must happen exactly once."""
     constants: bytes

@@ -12,6 +12,7 @@ from failover import Host, Member
 from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.proposer import CommandRunner, Proposer
 from failover.rooms.host.server import serve
+from failover.rooms.host.stragglers import Stragglers
 from failover.rooms.host.timekeeper import keep_time
 from failover.rooms.legacy.proposer import LegacyProposer, needs_legacy_proposer
 from failover.rooms.player.link import Link
@@ -53,12 +54,13 @@ async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) ->
     warn = partial(runtime.log_problem, logging.WARNING)
     log = LoopLog(options.schema, runtime.on_bug, warn, link.call_counts)
     live = partial(link.live.latest, host.id)
+    stragglers = Stragglers(host)
     sender = StateSender(host, warn)
 
     def stream(state: StreamedState) -> bool:
         if link.is_closing:
             return False
-        sender.send(state.encode())
+        sender.send(state.encode(), skipped=stragglers.behind)
         link.show_streamed(state)
         return True
 
@@ -74,7 +76,7 @@ async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) ->
         on_command=runtime.on_command,
     )
     runner: CommandRunner = proposer
-    tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]
+    tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer, stragglers)]
     if options.schema.is_streamed:
         tasks.append(sender.run)
     if needs_legacy_proposer(host):

@@ -1,8 +1,7 @@
 """Decides whether the link to one receiver has room for another state. A state that does not fit is skipped.
 
 The receiver's reports set the rate. A window also limits the unacknowledged bytes, for the times without reports:
-at the start, after a link has failed, and if the member's rules do not stream. While states are skipped, small
-probes keep the reports coming.
+at the start, and after a link has failed. While states are skipped, small probes keep the reports coming.
 """
 
 from __future__ import annotations

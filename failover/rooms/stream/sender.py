@@ -6,7 +6,7 @@ Nothing is queued or retransmitted, because the next state replaces a lost one, 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import NoReturn
 
 import trio
@@ -69,8 +69,8 @@ class StateSender:
                 self._bases.add_committed(self._host.state.room)
                 await self._host.state.changed.wait()
 
-    def send(self, state: bytes) -> None:
-        """Send a state to each receiver that can take it now."""
+    def send(self, state: bytes, skipped: Container[MemberId]) -> None:
+        """Send a state to each receiver that can take it now. The `skipped` ones get only probes."""
         now = trio.current_time()
         self._update_flows(now)
         self._number += 1
@@ -78,7 +78,8 @@ class StateSender:
         # The receiver that has waited longest goes first, so that the relayed ones take turns.
         receivers = sorted(self._receivers, key=lambda each: self._flows[each].served_at)
         flows = [self._flows[each] for each in receivers]
-        ready = [each for each in flows if each.is_ready(len(flows), now)]
+        wanted = [self._flows[each] for each in receivers if each not in skipped]
+        ready = [each for each in wanted if each.is_ready(len(flows), now)]
         deltas = self._make_deltas(state, ready)
         batch: list[tuple[MemberId, bytes]] = []
         now = trio.current_time()  # the time for the deltas must not look like a queue

@@ -172,13 +172,14 @@ async def test_the_hosts_own_input_wakes_nothing_without_a_reader(party):
     run_soon.assert_not_called()
 
 
-async def test_a_player_whose_rules_do_not_stream_gets_every_live_value_and_almost_no_ticks(party):
+async def test_a_player_whose_rules_do_not_stream_gets_every_live_value_and_tick(party):
     ada, ben = await party.lobby(noise(), ("Ada", "Ben"))
     cyn = await party.open(noise(stream=False), "Cyn", ada.room.code)
     await start([ada, ben, cyn])
     assert (await steer([cyn, ada, ben], 60))[0] >= 59
     assert set(cyn.room.live.values()) == {ben.room.live[1]}
-    assert counters(cyn)["lane: not streaming"] < 25
+    (screen,) = await watch([cyn], 1)
+    assert screen.states_per_s >= 59
 
 
 async def test_eight_players_send_few_more_datagrams_than_with_a_plain_server(party):

@@ -1,15 +1,16 @@
 """What `@tick(60, stream=True)` shows early, what it commits, and what a new host continues from."""
 
 import itertools
+import random
 from contextlib import suppress
 
 import pytest
 import trio
 
 from failover import FailoverError
-from failover.rooms import GameEvent, Split, move, saved_rooms, tick
+from failover.rooms import EventsMissed, GameEvent, Split, move, saved_rooms, tick
 from failover.rooms.values.conversion import encode
-from tests.integration.rooms.support.links import limit_upload
+from tests.integration.rooms.support.links import limit_download, limit_upload
 from tests.unit.rooms.support.loops import Runner
 
 PAIR = ("Ada", "Ben")
@@ -260,3 +261,39 @@ async def test_a_streamed_move_that_the_cluster_skips_is_not_kept(party):
     emitted = ben.emitted()
     assert len(ben.room.view.alarms) == emitted.count("marked")
     assert [each for each in emitted if each != "marked"] == list(range(1, shown(ben) + 1))
+
+
+class Bulky(Streamed):
+    @tick(60, stream=True)
+    def update(self, track, ctx, dt):
+        track.ticks += 1
+        ctx.emit(random.Random(track.ticks).randbytes(2000))
+
+
+async def test_events_that_exceed_the_upload_slow_the_game_without_long_freezes(party):
+    ada, _ = await party.match(Bulky, PAIR)
+    limit_upload(party, ada, 0.5)
+    await trio.sleep(4)
+    ticks = await frames(ada, 5)
+    assert max(map(ticks.count, ticks)) < 45
+    assert ticks[-1] - ticks[0] > 5 * 15
+
+
+async def test_a_view_does_not_run_away_from_a_slow_players_events(party):
+    _, _, cyn = await party.match(Bulky)
+    limit_download(party, cyn, 0.6)
+    for _ in range(7):
+        await trio.sleep(1)
+        assert shown(cyn) - len(cyn.emitted()) < 110
+    assert cyn.seen(EventsMissed) == [EventsMissed(is_link_slow=True)]
+
+
+async def test_the_view_and_its_time_restart_together(party):
+    ada, ben = await party.match(Streamed, PAIR)
+    limit_upload(party, ada, 100, delay_s=0.1)
+    await ben.room.send(Streamed.pause)
+    ada.room.send(Streamed.unpause)
+    for _ in range(30):
+        await frames(ben, 0.02)
+        assert ben.room.view_time >= ben.room.view.time
+    assert not ben.room.is_clock_stopped
