@@ -35,15 +35,16 @@ class _Uncommitted(NamedTuple):
 
 
 class Checkpoints:
-    """Follows the working states of one branch, which begins with `room`."""
+    """Follows the working states of one branch, whose first change leads from `committed` to `room`."""
 
-    def __init__(self, room: RoomState) -> None:
+    def __init__(self, committed: RoomState, room: RoomState) -> None:
         self.deadline = math.inf
         """When the next checkpoint is due."""
         self.events: tuple[Emitted, ...] = ()
         """The events that are not in the log yet."""
-        self._show_after = room.revision
-        self._adopt_after = room.revision
+        self._parent = committed.branch
+        self._show_after = self._adopt_after = committed.revision
+        self._require_commit(committed, room)
         self._logged_at = room.time
         self._urgent_from = -math.inf
         """When the rate limit next allows an early checkpoint."""
@@ -73,6 +74,7 @@ class Checkpoints:
             constants=after.constants,
             inputs=after.inputs,
             input_revision=after.input_revision,
+            parent=self._parent,
         )
 
     @property

@@ -124,7 +124,7 @@ class Proposer:
         self._streamed = streamed
         self._stream = stream
         self._on_command = on_command
-        self._checkpoints = Checkpoints(self._room)
+        self._checkpoints = Checkpoints(self._room, self._room)
         self._agreed = host.version
         """The cluster's version when the working state was last reset, which selects the encoding."""
         self._last_rejected: int | None = None
@@ -283,7 +283,7 @@ class Proposer:
         self._room = room
         self._encoded = encoded
         self._encoded_revision = room.revision
-        self._checkpoints = Checkpoints(room)
+        self._checkpoints = Checkpoints(view.room, room)
         self._last_rejected = view.last_rejected
         self._agreed = agreed
         self._reschedule()

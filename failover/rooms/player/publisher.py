@@ -48,7 +48,7 @@ class Publisher:
         self._committed: RoomState | None = None
         self._streamed: StreamedState | None = None
         self._fit = FitCheck(schema)
-        self._pacer = Pacer()
+        self._pacer = Pacer(is_streamed=schema.is_streamed)
         self._held: tuple[Published, float] | None = None
         """The state before `latest` in a game loop, and the local time until which frames should show it."""
 

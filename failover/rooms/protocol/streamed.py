@@ -39,14 +39,19 @@ class StreamedState(NamedTuple):
     constants: bytes
     inputs: tuple[int, ...]
     input_revision: int
+    parent: bytes = b""
+    """The branch that was committed when this one began."""
 
     def can_show(self, committed: RoomState) -> bool:
         """Return whether this state is ahead of the committed one, and has the same players."""
-        return self.branch == committed.branch and self.show_after <= committed.revision < self.revision
+        if self.branch == committed.branch:
+            return self.show_after <= committed.revision < self.revision
+        # A new host's ticks need not wait for the first change of their branch.
+        return self.parent == committed.branch and self.show_after == committed.revision < self.revision
 
     def can_adopt(self, committed: RoomState) -> bool:
         """Return whether only plain ticks lie between the committed state and this one."""
-        return self.can_show(committed) and self.adopt_after <= committed.revision
+        return self.branch == committed.branch and self.adopt_after <= committed.revision < self.revision
 
     def over(self, committed: RoomState) -> RoomState:
         """Return the room that players see. Its revision, events, timers and result are the committed ones."""
@@ -76,12 +81,31 @@ def parse_streamed_untrusted(data: bytes) -> StreamedState:
     if end <= 0:
         raise MalformedBytes("a streamed state is truncated")
     match decode_untrusted(data[end:-_SIZE_BYTES]):
-        case [bytes(branch), revision, float(time), show, adopt, bytes(constants), list(inputs), input_revision]:
+        case [
+            bytes(branch),
+            revision,
+            float(time),
+            show,
+            adopt,
+            bytes(constants),
+            list(inputs),
+            input_revision,
+            bytes(parent),
+        ]:
             numbers = (revision, show, adopt, input_revision, *inputs)
             has_numbers = all(type(each) is int and 0 <= each < NUMBER_MAX for each in numbers)
             if branch and has_numbers and 0 <= time < TIME_MAX_S:
                 return StreamedState(
-                    data[:end], branch, revision, time, show, adopt, constants, tuple(inputs), input_revision
+                    data[:end],
+                    branch,
+                    revision,
+                    time,
+                    show,
+                    adopt,
+                    constants,
+                    tuple(inputs),
+                    input_revision,
+                    parent,
                 )
     raise MalformedBytes("a streamed state is malformed")
 

@@ -297,3 +297,16 @@ async def test_the_view_and_its_time_restart_together(party):
         await frames(ben, 0.02)
         assert ben.room.view_time >= ben.room.view.time
     assert not ben.room.is_clock_stopped
+
+
+async def test_a_new_hosts_ticks_are_shown_before_its_first_change_is_committed(party):
+    ada, ben, cyn = await party.match(Streamed)
+    for each in (ben, cyn):
+        limit_upload(party, each, 100, delay_s=0.04)
+    await trio.sleep(2)
+    party.air.lose(ada.transport.address)
+    *_, last = await frames(cyn, 0.05)
+    branch = log_of(cyn).room.branch
+    while shown(cyn) <= last:
+        await frames(cyn, 0.02)
+    assert log_of(cyn).room.branch == branch
