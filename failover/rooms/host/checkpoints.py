@@ -26,7 +26,8 @@ EVENT_OVERHEAD = 32
 LEAD_MAX_S = 1.0
 """The host waits while a tick has been uncommitted for this long."""
 
-_view_context = attrgetter("match", "players", "clock", "version", "shape", "types")
+_seat = attrgetter("id", "has_left")
+_view_context = attrgetter("match", "clock", "version", "shape", "types")
 
 
 class _Uncommitted(NamedTuple):
@@ -118,5 +119,15 @@ class Checkpoints:
 
     def _require_commit(self, before: RoomState, after: RoomState) -> None:
         self._adopt_after = after.revision
-        if _view_context(before) != _view_context(after):
+        if _must_precede_views(before, after):
             self._show_after = after.revision
+
+
+def _must_precede_views(before: RoomState, after: RoomState) -> bool:
+    """Return whether a later view could contradict the room `before`, as by having a seat that it lacks."""
+    if _view_context(before) != _view_context(after):
+        return True
+    if before.game != after.game:
+        return before.players != after.players
+    # Every migration disconnects a player. Unless a hook reacts, that must not prolong the freeze.
+    return list(map(_seat, before.players)) != list(map(_seat, after.players))

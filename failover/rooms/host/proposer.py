@@ -263,30 +263,30 @@ class Proposer:
         if must_stop_clock:
             room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False
-        # Bots read the committed state, so it must fit the rules. A new branch alone must not delay the ticks.
-        must_wait = room is not start or not self._schema.is_streamed
+        self._encoded = view.encoded
+        self._encoded_revision = view.room.revision
         branch = new_branch(self._host) if self._schema.is_streamed else b""
-        if room.branch != branch:
-            room = replace(room, branch=branch)
-        encoded = view.encoded
+        is_fitted = room is not start
         # A delta names its base by revision, so another encoding of the same room needs a new revision too.
-        if room is not view.room or self._encode(room, agreed) != encoded:
-            room = replace(room, revision=start.revision + 1)
-            encoded = self._encode(room, agreed)
-            if view.room.version:
-                change = encode_change(view.room.revision, view.encoded, encoded, b"")
-            else:  # a room's first change holds all of it, and depends on nothing earlier in the log
-                change = encode_change(None, b"", encoded, b"")
-            index = await self._append(change, None)
-            if must_wait:
-                await self.wait_for(index)
+        if is_fitted or room.branch != branch or self._encode(room, agreed) != view.encoded:
+            room = replace(room, branch=branch, revision=start.revision + 1)
+            if is_fitted or not branch:  # a new branch alone can share the change that lists the members
+                await self._commit_start(view, room, agreed)
         self._room = room
-        self._encoded = encoded
-        self._encoded_revision = room.revision
         self._checkpoints = Checkpoints(view.room, room)
         self._last_rejected = view.last_rejected
         self._agreed = agreed
         self._reschedule()
+
+    async def _commit_start(self, view: RoomView, room: RoomState, agreed: int) -> None:
+        encoded = self._encode(room, agreed)
+        if view.room.version:
+            change = encode_change(view.room.revision, view.encoded, encoded, b"")
+        else:  # a room's first change holds all of it, and depends on nothing earlier in the log
+            change = encode_change(None, b"", encoded, b"")
+        await self.wait_for(await self._append(change, None))
+        self._encoded = encoded
+        self._encoded_revision = room.revision
 
     def _encode(self, room: RoomState, agreed: int) -> bytes:
         return encode_room(room, agreed, self._schema.protocol_version)

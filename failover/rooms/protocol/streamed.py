@@ -33,7 +33,7 @@ class StreamedState(NamedTuple):
     revision: int
     time: float
     show_after: int
-    """The revision that last changed the match, its players or its clock, with which a view must agree."""
+    """The revision that last changed the match, its seats or its clock, with which a view must agree."""
     adopt_after: int
     """The last revision that holds a move, a timer, an event, or anything else that must happen exactly once."""
     constants: bytes
@@ -43,7 +43,7 @@ class StreamedState(NamedTuple):
     """The branch that was committed when this one began."""
 
     def can_show(self, committed: RoomState) -> bool:
-        """Return whether this state is ahead of the committed one, and has the same players."""
+        """Return whether this state is ahead of the committed one, and has the same seats."""
         if self.branch == committed.branch:
             return self.show_after <= committed.revision < self.revision
         # A new host's ticks need not wait for the first change of their branch.

@@ -310,3 +310,19 @@ async def test_a_new_hosts_ticks_are_shown_before_its_first_change_is_committed(
     while shown(cyn) <= last:
         await frames(cyn, 0.02)
     assert log_of(cyn).room.branch == branch
+
+
+@pytest.mark.parametrize("has_hook", [False, True])
+async def test_a_disconnection_holds_the_view_only_if_a_hook_changes_the_state(party, has_hook):
+    class Hooked(Streamed):
+        def on_disconnect(self, track, ctx):
+            track.alarms.append(ctx.time)
+
+    ada, _, cyn = await party.match(Hooked if has_hook else Streamed)
+    limit_upload(party, ada, 100, delay_s=0.1)
+    party.air.lose(cyn.transport.address)
+    ticks = []
+    while ada.room.players[2].is_connected:
+        assert not ada.room.view.alarms
+        ticks += await frames(ada, 0.02)
+    assert (max(steps(ticks)) > 3) == has_hook
