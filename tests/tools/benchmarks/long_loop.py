@@ -19,7 +19,7 @@ import trio.testing
 from failover import NetSettings, Settings
 from tests.integration.rooms.support.players import Party
 from tests.tools.benchmarks.bench import Bench
-from tests.tools.benchmarks.loop_players import Bounce
+from tests.tools.benchmarks.loop_players import UnstreamedBounce
 from tests.tools.benchmarks.report import Row
 
 JOINS = 5
@@ -27,7 +27,7 @@ JOIN_EVERY_S = 6.0
 """The joins are spread over the five seconds between two snapshots."""
 
 
-class OpenBounce(Bounce):
+class OpenBounce(UnstreamedBounce):
     min_players = 1
     join_in_progress = True
 
