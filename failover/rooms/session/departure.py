@@ -6,7 +6,7 @@ import trio
 
 import failover
 from failover import Member
-from failover.rooms.player.link import Link
+from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
 
@@ -29,6 +29,8 @@ def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
     if wants_to_leave:
         return True
     room = latest.room
+    if link.state is LinkState.ENTERED and link.member is not None:
+        room = link.member.state.room  # a first save can be confirmed before another task has published it
     can_resume = room.phase == "playing" or (room.phase == "over" and schema.lobby is not None)
     is_needed = any(each.id == link.id or each.is_guest for each in room.seat_holders(schema.game))
     return not (can_resume and is_needed)
