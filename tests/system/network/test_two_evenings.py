@@ -158,7 +158,7 @@ def edit_the_game(table):
         table.edit(file, ".honks", ".beeps")
     table.edit("model.py", "Ball(", "Puck(")
     table.edit("rules.py", "(model,)", '(model, {"Ball": model.Puck})')
-    table.edit("rules.py", "\n    @tick(60)", MIGRATION)
+    table.edit("rules.py", "\n    @tick(60, stream=True)", MIGRATION)
 
 
 @pytest.mark.parametrize("end_the_evening", [quit_in_turn, *long(lose_power)])
