@@ -174,7 +174,7 @@ async def test_wake_is_called_for_every_event(world):
 
 
 async def test_the_queue_of_unread_events_is_bounded(world):
-    """Covers raft-bug-102."""
+    """Related bugs: hashicorp/raft 9e800fe, #384; vault#8547."""
     players = await world.cluster(2)
     for turn in range(300):
         await players[turn % 2].member.hand_over()
@@ -193,7 +193,7 @@ async def test_the_queue_of_unread_events_is_bounded(world):
 
 @pytest.mark.parametrize("body", [b"raise", b"return"])
 async def test_a_server_function_that_exits_causes_a_hand_over_and_reports_the_error(world, body):
-    """Covers raft-bug-103."""
+    """Related bugs: hashicorp/nomad#8470, hashicorp/consul#5047."""
     tenures = Tenures()
     players = await world.cluster(3, serve=tenures.serve)
     with trio.move_on_after(0.3):

@@ -1,4 +1,4 @@
-"""Checks through the public API for bugs seen in other projects (docs/contributing/known-raft-bugs.md)."""
+"""Checks through the public API for bugs seen in other projects."""
 
 from __future__ import annotations
 
@@ -13,10 +13,7 @@ from tests.support.world import host_of, settled
 
 @pytest.mark.parametrize("where", ["tick", "receive", "take_effects", "on_stored", "on_applied"])
 async def test_an_exception_in_the_core_stops_its_member_and_another_becomes_host(world, where, monkeypatch):
-    """In bakwc/PySyncObj#189 and #190, a failed assertion kills one thread and leaves a zombie member.
-
-    Covers raft-bug-112.
-    """
+    """In bakwc/PySyncObj#189 and #190, a failed assertion kills one thread and leaves a zombie member."""
     players = await world.cluster(3)
     broken, *others = players
 
@@ -36,10 +33,7 @@ async def test_an_exception_in_the_core_stops_its_member_and_another_becomes_hos
 
 
 async def test_a_slow_event_reader_sees_the_current_role(world):
-    """In hashicorp/raft#384 and vault#8547, a slow reader misses a leadership notification.
-
-    Covers raft-bug-102.
-    """
+    """In hashicorp/raft#384 and vault#8547, a slow reader misses a leadership notification."""
     players = await world.cluster(2)
     for player in players:
         player.events()
@@ -54,10 +48,7 @@ async def test_a_slow_event_reader_sees_the_current_role(world):
 
 
 async def test_a_learner_stays_a_learner_after_changing_its_name_and_address(world):
-    """In etcd-io/etcd#21694, an address update clears the learner flag.
-
-    Covers raft-bug-33.
-    """
+    """In etcd-io/etcd#21694, an address update clears the learner flag."""
     storage = failover.MemoryStorage()
     players = await world.cluster(5)
     learner = await world.open(ticket=await players[0].member.invite(), storage=storage, name="before")

@@ -40,7 +40,7 @@ async def test_members_that_join_get_the_state_and_vote(world):
 
 @pytest.mark.parametrize("size", long_after(6, range(1, 8)))
 async def test_clusters_of_all_sizes_commit_requests_from_every_member(world, size):
-    """Covers raft-rule-30, raft-rule-107."""
+    """Raft, 5.1; Raft, 8."""
     players = await world.cluster(size)
     for player in players:
         await player.member.request(player.member.id)
@@ -128,13 +128,13 @@ async def test_a_member_that_is_closed_stays_a_member_and_resumes(world):
 
 
 async def test_a_new_storage_requires_a_ticket_or_create(world):
-    """Covers raft-bug-24."""
+    """Related bug: NuRaft#629/#631."""
     with pytest.raises(failover.StorageMissing):
         await world.open()
 
 
 async def test_a_ticket_for_another_cluster_is_refused(world):
-    """Covers raft-bug-23."""
+    """Related bugs: NuRaft#640, #504, #224."""
     one, other = (await world.cluster(1))[0], (await world.cluster(1))[0]
     storage = failover.MemoryStorage()
     guest = await world.open(ticket=await one.member.invite(), storage=storage)
@@ -201,7 +201,7 @@ async def test_the_only_voter_cannot_leave(world):
 
 @pytest.mark.parametrize("victim", [0, 1])
 async def test_a_removed_member_is_notified_and_cannot_return(world, victim):
-    """Covers raft-bug-22."""
+    """Related bug: ClickHouse/ClickHouse#118740."""
     storages = [failover.MemoryStorage() for _ in range(3)]
     founder = await world.open(found=True, storage=storages[0])
     await until(lambda: founder.member.is_host)
@@ -270,7 +270,7 @@ async def test_a_joiner_follows_a_host_that_the_early_log_entries_do_not_list(wo
 
 
 async def test_a_returning_member_follows_a_host_that_joined_in_its_absence(world):
-    """Covers raft-bug-7."""
+    """Related bug: etcd-io/etcd#3699."""
     storage = failover.MemoryStorage()
     players = await world.cluster(2)
     away = await world.open(ticket=await players[0].member.invite(), storage=storage)

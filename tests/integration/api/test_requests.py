@@ -48,7 +48,7 @@ async def test_requests_in_flight_raise_outcome_unknown_when_the_member_closes(w
 
 
 async def test_requests_are_applied_once_despite_lost_and_duplicated_datagrams(nursery):
-    """Covers raft-rule-108."""
+    """Dissertation, 6.3."""
     world = World(nursery, Air(loss=0.1, doubled=0.2))
     players = await world.cluster(3)
 
@@ -64,7 +64,7 @@ async def test_requests_are_applied_once_despite_lost_and_duplicated_datagrams(n
 
 
 async def test_requests_are_applied_once_while_hosts_are_disconnected(nursery):
-    """Covers raft-rule-108."""
+    """Dissertation, 6.3."""
     world = World(nursery, Air(doubled=0.1))
     players = await world.cluster(3)
     over = trio.Event()
@@ -158,7 +158,7 @@ async def test_a_cancelled_request_is_applied_at_most_once(world):
 
 
 async def test_a_read_barrier_shows_all_previously_committed_requests(world):
-    """Covers raft-rule-111, raft-rule-114."""
+    """Dissertation, 6.4."""
     players = await world.cluster(3)
     for number in range(20):
         await players[number % 3].member.request(b"%d" % number)

@@ -114,7 +114,7 @@ async def test_a_backup_is_detected_after_all_peers_have_restarted(three, heard_
 async def test_one_restarted_peer_that_saw_the_later_incarnation_detects_a_backup(three, heard_of):
     """Otherwise the two would form a quorum, and the backup could lead with a log that lacks committed entries.
 
-    Covers raft-bug-28.
+    Related bugs: Vanlightly/raft-tlaplus, openraft's FAQ.
     """
     await three.close(2, 1, 0)
     three.players[1] = await three.open(1)

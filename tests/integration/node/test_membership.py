@@ -68,6 +68,7 @@ async def test_ignored_requests_never_stop_the_host_from_receiving_new_ones() ->
 
 
 async def test_only_one_of_two_concurrent_joiners_can_use_a_single_use_ticket() -> None:
+    """Related bug: Tailscale, TS-2025-007."""
     async with member(found=True) as founder:
         ticket, outcomes = await founder.invite(uses=1), []
 

@@ -82,7 +82,7 @@ async def test_a_backlog_of_uncommitted_requests_does_not_depose_the_host() -> N
 
 
 async def test_every_host_method_raises_not_host_once_the_lease_has_expired() -> None:
-    """Covers raft-bug-105."""
+    """Related bug: NuRaft#294."""
     now = [0.0]
     kept: list[failover.Host] = []
     taken: list[failover.Request] = []
@@ -124,7 +124,7 @@ async def test_every_host_method_raises_not_host_once_the_lease_has_expired() ->
 
 
 async def test_a_failed_host_is_replaced_even_if_its_chosen_successor_is_unreachable() -> None:
-    """Covers raft-bug-103."""
+    """Related bugs: hashicorp/nomad#8470, hashicorp/consul#5047."""
 
     async def serve(host: failover.Host) -> None:
         async for request in host.requests():

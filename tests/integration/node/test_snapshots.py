@@ -26,7 +26,7 @@ SOON = failover.Settings(timing=failover.Timing(snapshot_entries=16, kept_entrie
 
 @pytest.mark.parametrize("where", ["memory", "disk"])
 async def test_a_restart_from_a_snapshot_applies_what_followed_it_exactly_once(where: str, tmp_path: Path) -> None:
-    """Covers raft-bug-65."""
+    """Related bugs: etcd-io/etcd#13766, #13967."""
     storage = MemoryStorage() if where == "memory" else tmp_path / "a.db"
     async with member(found=True, storage=storage, settings=SOON) as alone, trio.open_nursery() as nursery:
         for number in range(100):

@@ -277,7 +277,7 @@ def test_a_laptop_that_slept_for_an_hour_reconnects():
 
 
 def test_a_rolled_back_storage_file_is_rejected_and_reported():
-    """Covers raft-bug-28."""
+    """Related bugs: Vanlightly/raft-tlaplus, openraft's FAQ."""
     network = Network()
     alice, bob = pair(network)
     bob.restart()
@@ -305,7 +305,7 @@ def test_a_clock_that_was_years_ahead_does_not_lock_a_member_out():
 
 
 def test_members_of_another_cluster_get_no_reply():
-    """Covers raft-bug-23."""
+    """Related bugs: NuRaft#640, #504, #224."""
     network = Network()
     alice, bob = network.player(1), network.player(2, cluster=b"d" * 16)
     meet(alice, bob)

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.virtual_time
 
 
 def test_a_duplicate_request_from_a_removed_member_is_not_applied_again() -> None:
-    """Covers raft-rule-109."""
+    """Dissertation, 6.3."""
     replica, machine = new_replica()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     apply(replica, Caller(B, 1, 1, 1), b"once")
@@ -37,7 +37,7 @@ def test_a_duplicate_request_from_a_removed_member_is_not_applied_again() -> Non
 
 
 def test_leaving_clears_the_members_client_session() -> None:
-    """Covers raft-rule-109."""
+    """Dissertation, 6.3."""
     replica, _ = new_replica()
     apply(replica, None, Admit(MemberInfo(B, "b", ()), b""), A, B)
     assert apply(replica, Caller(B, 1, 1, 1), RemoveMember(B), A) is not None

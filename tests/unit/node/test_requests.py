@@ -46,7 +46,7 @@ async def test_a_refused_request_is_not_resent_to_the_next_host(nursery) -> None
 def test_no_sequence_number_is_applied_twice_and_the_session_table_is_bounded(
     calls: list[tuple[int, int]],
 ) -> None:
-    """Covers raft-rule-108."""
+    """Dissertation, 6.3."""
     sessions, carried_out = ClientSessions(), set()
     for number, open_before in calls:
         caller = Caller(A, 1, number, max(1, number - open_before))

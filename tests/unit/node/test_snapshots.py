@@ -22,7 +22,7 @@ from tests.support.tally import Tally, new_replica
 
 
 def test_a_snapshot_excludes_changes_made_before_its_first_chunk_is_read() -> None:
-    """Covers raft-rule-106."""
+    """Raft, 7."""
     replica, machine = new_replica()
     machine.items.append("before")
     pieces = replica.snapshot()

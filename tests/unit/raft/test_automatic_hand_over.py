@@ -203,7 +203,7 @@ def test_stepping_down_without_effect_backs_off():
 def test_a_leader_that_cannot_replicate_is_replaced_promptly():
     """The leader's appends are lost but its heartbeats arrive. The links between the other members work.
 
-    Covers raft-bug-56.
+    Related bug: cockroachdb/cockroach#107060.
     """
     simulation = CoreSimulation(1, 3)
     simulation.run_until(lambda: simulation.host() is not None, 5)

@@ -37,18 +37,12 @@ def yes(bench: Bench, *voters) -> Bench:
 
 
 def test_a_member_starts_as_a_follower():
-    """Raft, 5.2.
-
-    Covers raft-rule-39.
-    """
+    """Raft, 5.2."""
     assert Bench(A).core.role is Role.FOLLOWER
 
 
 def test_an_election_timeout_starts_a_pre_vote_without_raising_the_term():
-    """Raft, 5.2; dissertation, 9.6.
-
-    Covers raft-rule-22.
-    """
+    """Raft, 5.2; dissertation, 9.6."""
     member = Bench(A).at(FAR)
     member.sent.clear()
     member.stand()
@@ -57,10 +51,7 @@ def test_an_election_timeout_starts_a_pre_vote_without_raising_the_term():
 
 
 def test_a_candidate_requests_votes_at_once_but_wins_only_when_its_own_is_durable():
-    """Raft, 5.2: "increments its current term ... votes for itself and issues RequestVote RPCs".
-
-    Covers raft-rule-23.
-    """
+    """Raft, 5.2: "increments its current term ... votes for itself and issues RequestVote RPCs"."""
     member = Bench(A).at(FAR).stand()
     member.disk_is_slow = True
     pre_yes(member, B)
@@ -78,7 +69,7 @@ def test_a_candidate_requests_votes_only_with_a_durable_log():
     A crash lost the candidate's entries and its own vote, and it campaigned in the same term again. A late vote
     for the longer log then elected it with the shorter log, which lacked a committed entry.
 
-    Covers raft-rule-23.
+    Raft, figure 2.
     """
     member = Bench(A, timing=replace(TIMING, write_stall_s=FAR)).at(FAR)
     member.disk_is_slow = True
@@ -91,10 +82,7 @@ def test_a_candidate_requests_votes_only_with_a_durable_log():
 
 @pytest.mark.parametrize(("size", "needed"), [(2, 2), (3, 2), (4, 3), (5, 3)])
 def test_a_majority_elects_a_leader_and_one_vote_fewer_does_not(size, needed):
-    """Raft, 5.2; symptom: off by one in even-sized clusters (hashicorp/raft 163a55f).
-
-    Covers raft-rule-23, raft-rule-41, raft-bug-19.
-    """
+    """Raft, 5.2; symptom: off by one in even-sized clusters (hashicorp/raft 163a55f)."""
     names = (A, B, C, D, E)[:size]
     member = Bench(A, log=log_of(1, membership=Membership(frozenset(names)))).at(FAR).stand()
     pre_yes(member, *names[1:needed])
@@ -105,18 +93,12 @@ def test_a_majority_elects_a_leader_and_one_vote_fewer_does_not(size, needed):
 
 
 def test_a_new_leader_sends_heartbeats_at_once():
-    """Raft, 5.2: "sends heartbeat messages to all of the other servers ... to prevent new elections".
-
-    Covers raft-rule-24.
-    """
+    """Raft, 5.2: "sends heartbeat messages to all of the other servers ... to prevent new elections"."""
     assert {to for to, m in Bench(A).win().sent if isinstance(m, Heartbeat)} == {B, C}
 
 
 def test_a_vote_is_given_once_in_a_term_first_come_first_served():
-    """Raft, 5.2.
-
-    Covers raft-rule-19, raft-rule-41.
-    """
+    """Raft, 5.2."""
     member = Bench(B).at(FAR).get(A, vote(5)).get(C, vote(5)).get(A, vote(5))
     assert [m.granted for _, m in member.sent if isinstance(m, VoteResponse)] == [True, False, True]
 
@@ -124,7 +106,7 @@ def test_a_vote_is_given_once_in_a_term_first_come_first_served():
 def test_a_vote_survives_a_crash_with_its_term():
     """Symptoms: a vote given twice around a crash (willemt/raft#47, PySyncObj#201, #202).
 
-    Covers raft-rule-1, raft-bug-61, raft-bug-63, raft-bug-69.
+    Raft, figure 2. Related bug: openraft's io_ordering.md.
     """
     member = Bench(B, disk_is_slow=True).oversleep(FAR).get(A, vote(5))
     assert not member.take(VoteResponse), "not before it is durable"
@@ -141,8 +123,6 @@ def test_a_vote_survives_a_crash_with_its_term():
 def test_only_a_log_at_least_as_up_to_date_gets_the_vote(last, granted):
     """Raft, 5.4.1: logs are compared by last term, then last index. Symptom: no candidate can win (openraft
     a48a3282).
-
-    Covers raft-rule-19, raft-rule-59, raft-bug-58.
     """
     member = Bench(B, log=log_of(1, 2, 2)).oversleep(FAR)
     assert member.get(A, pre_vote(5, last)).last(PreVoteResponse).granted is granted
@@ -150,20 +130,14 @@ def test_only_a_log_at_least_as_up_to_date_gets_the_vote(last, granted):
 
 
 def test_a_candidate_follows_a_leader_of_its_own_term():
-    """Raft, 5.2.
-
-    Covers raft-rule-23, raft-rule-42.
-    """
+    """Raft, 5.2."""
     member = pre_yes(Bench(A).at(FAR).stand(), B)
     member.get(C, append(member.core.term, (1, 1)))
     assert member.core.role is Role.FOLLOWER and member.core.leader == C
 
 
 def test_a_candidate_is_not_stopped_by_a_leader_of_an_older_term():
-    """Raft, 5.2: "if the term in the RPC is smaller ... continues in candidate state".
-
-    Covers raft-rule-42.
-    """
+    """Raft, 5.2: "if the term in the RPC is smaller ... continues in candidate state"."""
     member = pre_yes(Bench(A, term=4).at(FAR).stand(), B)
     member.get(C, append(4, (1, 1)))
     assert member.core.role is Role.CANDIDATE
@@ -171,10 +145,7 @@ def test_a_candidate_is_not_stopped_by_a_leader_of_an_older_term():
 
 @pytest.mark.parametrize("kind", [AppendResponse, HeartbeatResponse])
 def test_a_leader_steps_down_on_a_response_with_a_higher_term(kind):
-    """Raft, 5.1; symptom: two leaders tolerated (eBay/NuRaft#531).
-
-    Covers raft-rule-34.
-    """
+    """Raft, 5.1; symptom: two leaders tolerated (eBay/NuRaft#531)."""
     leader = Bench(A).lead()
     no = kind(Term(9), False, LogIndex(1)) if kind is AppendResponse else kind(Term(9), 1, 0.0, LogIndex(1))
     leader.get(B, no)
@@ -184,7 +155,7 @@ def test_a_leader_steps_down_on_a_response_with_a_higher_term(kind):
 def test_granting_a_pre_vote_changes_no_state():
     """Symptoms: voted_for is cleared (canonical/raft#196); the election timer is reset (hashicorp/raft#609).
 
-    Covers raft-rule-123, raft-bug-48, raft-bug-50.
+    Dissertation, 9.6.
     """
     member = Bench(B, term=4, voted_for=A).oversleep(FAR)
     due, writes = member.effects.deadline, len(member.writes)
@@ -201,10 +172,7 @@ def test_pre_vote_responses_do_not_count_as_votes():
 
 
 def test_a_leader_ignores_responses_from_an_overlapping_election_round():
-    """Symptom: a new leader campaigns against itself (openraft PR #1839, 511f33c7).
-
-    Covers raft-bug-46.
-    """
+    """Symptom: a new leader campaigns against itself (openraft PR #1839, 511f33c7)."""
     leader = Bench(A).lead()
     leader.get(C, PreVoteResponse(Term(1), Term(2), True), VoteResponse(Term(2), Term(2), True))
     leader.get(C, PreVoteResponse(Term(2), Term(3), True))
@@ -214,8 +182,6 @@ def test_a_leader_ignores_responses_from_an_overlapping_election_round():
 def test_a_member_with_an_old_term_gets_a_response_so_that_it_can_catch_up():
     """Symptom: no leader is ever elected because messages with an old term are ignored (etcd-io/etcd#8243,
     canonical/raft#279).
-
-    Covers raft-bug-42.
     """
     ahead = Bench(B, term=7).oversleep(FAR)
     answer = ahead.get(A, pre_vote(2)).last(PreVoteResponse)
@@ -233,20 +199,14 @@ def test_a_lagging_voter_grants_a_pre_vote_for_the_requested_term():
 
 
 def test_a_pre_vote_from_a_voter_with_a_lower_term_counts():
-    """The response carries the voter's own, lower term. Symptom: such grants are ignored (etcd-io/etcd#8243).
-
-    Covers raft-bug-42.
-    """
+    """The response carries the voter's own, lower term. Symptom: such grants are ignored (etcd-io/etcd#8243)."""
     member = Bench(A, term=7).at(FAR).stand()
     member.get(B, PreVoteResponse(Term(1), Term(8), granted=True))
     assert member.core.role is Role.CANDIDATE and member.core.term == 8
 
 
 def test_a_leader_is_elected_when_the_longer_log_has_the_lower_term():
-    """Symptoms: deadlock in a rolling change (etcd-io/etcd#8501), openraft#1796.
-
-    Covers raft-bug-43, raft-bug-45.
-    """
+    """Symptoms: deadlock in a rolling change (etcd-io/etcd#8501), openraft#1796."""
     longer, higher = Bench(A, log=log_of(1, 1, 1)), Bench(B, log=log_of(1), term=6)
     longer.at(FAR).stand()
     higher.oversleep(longer.now)
@@ -261,20 +221,14 @@ def test_a_leader_is_elected_when_the_longer_log_has_the_lower_term():
 
 
 def test_a_member_whose_promise_expired_votes_even_if_it_still_knows_a_leader():
-    """Symptom: a pre-candidate refused because the voter "has a leader" (etcd-io/etcd#8334, raft-rs#84).
-
-    Covers raft-bug-44.
-    """
+    """Symptom: a pre-candidate refused because the voter "has a leader" (etcd-io/etcd#8334, raft-rs#84)."""
     voter = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075)).oversleep(FAR + 0.0751)
     assert voter.core.leader == A
     assert voter.get(C, pre_vote(3)).last(PreVoteResponse).granted
 
 
 def test_the_former_leaders_pre_vote_is_granted_like_any_other():
-    """Symptom: 2 of 3 up and no leader (hashicorp/raft#605, #606).
-
-    Covers raft-bug-49.
-    """
+    """Symptom: 2 of 3 up and no leader (hashicorp/raft#605, #606)."""
     voter = Bench(B).oversleep(FAR).get(A, beat(2)).oversleep(FAR + 0.2)
     assert voter.get(A, pre_vote(3)).last(PreVoteResponse).granted
 
@@ -284,8 +238,6 @@ def test_followers_replace_a_leader_that_has_lost_its_quorum():
     (cockroachdb/cockroach#107060, #92089).
 
     Here, a leader with too few responses steps down. Its heartbeats stop, so the promises to it expire.
-
-    Covers raft-bug-56.
     """
     useless = Bench(A).lead().keep_lease(0.5)
     assert useless.core.role is not Role.LEADER
@@ -295,7 +247,7 @@ def test_followers_replace_a_leader_that_has_lost_its_quorum():
 def test_a_half_connected_member_does_not_raise_the_term_of_the_others():
     """Symptom: a six-hour outage, terms bumped by half-connected members (Cloudflare, November 2020).
 
-    Covers raft-bug-17, raft-bug-18, raft-bug-54.
+    Related bugs: hashicorp/raft#477; hashicorp/raft#524, #525, #526.
     """
     voter = Bench(B).oversleep(FAR).get(A, beat(2))
     for term in range(3, 30):
@@ -337,10 +289,7 @@ def test_unreachable_voters_grant_nothing_and_quorum_loss_is_reported():
 
 
 def test_votes_from_learners_and_non_members_do_not_count():
-    """Symptoms: non-voters counted (openraft a10d9906, d882e743, 4d58a51e; hashicorp/raft#477).
-
-    Covers raft-bug-41.
-    """
+    """Symptoms: non-voters counted (openraft a10d9906, d882e743, 4d58a51e; hashicorp/raft#477)."""
     membership = Membership(frozenset((A, B, C)), learners=frozenset((D,)))
     member = Bench(A, log=log_of(1, membership=membership)).at(FAR).stand()
     pre_yes(member, D, E)
@@ -351,10 +300,7 @@ def test_votes_from_learners_and_non_members_do_not_count():
 
 
 def test_a_learner_never_campaigns():
-    """Symptoms: etcd-io/raft db54973, tikv/raft-rs#165; openraft 39690593.
-
-    Covers raft-bug-39.
-    """
+    """Symptoms: etcd-io/raft db54973, tikv/raft-rs#165; openraft 39690593."""
     membership = Membership(frozenset((A, B)), learners=frozenset((C,)))
     assert not Bench(C, log=log_of(1, membership=membership)).at(FAR).take(PreVoteRequest)
 
@@ -363,7 +309,7 @@ def test_a_learner_grants_its_vote_when_asked():
     """Symptom: no leader is elected because a learner has not yet seen its promotion (etcd-io/raft abb533c,
     raft-rs#58).
 
-    Covers raft-rule-83, raft-bug-34.
+    Dissertation, 4.1.
     """
     membership = Membership(frozenset((A, B)), learners=frozenset((C,)))
     learner = Bench(C, log=log_of(1, membership=membership)).oversleep(FAR)
@@ -371,10 +317,7 @@ def test_a_learner_grants_its_vote_when_asked():
 
 
 def test_a_deprioritized_member_is_elected_if_no_other_member_can_be():
-    """Symptom: the cluster is stuck when only a member of priority zero has the full log (NuRaft#436).
-
-    Covers raft-bug-53.
-    """
+    """Symptom: the cluster is stuck when only a member of priority zero has the full log (NuRaft#436)."""
     member = Bench(A, log=log_of(1, 1, 1)).oversleep(FAR)
     member.core.deprioritize(FAR + 1000.0)
     member.get(C, beat(1)).stand().get(B, PreVoteResponse(Term(1), Term(2), True))
@@ -383,10 +326,7 @@ def test_a_deprioritized_member_is_elected_if_no_other_member_can_be():
 
 
 def test_a_joiner_without_a_log_never_campaigns():
-    """Symptom: two fresh members invite each other and wedge (NuRaft#629, #631).
-
-    Covers raft-bug-24.
-    """
+    """Symptom: two fresh members invite each other and wedge (NuRaft#629, #631)."""
     newcomer = Bench(C, log=[], term=0).at(FAR)
     assert not newcomer.take(PreVoteRequest) and newcomer.core.term == 0
 
@@ -402,10 +342,7 @@ def test_a_member_does_not_campaign_while_its_disk_is_stalled():
 
 
 def test_a_single_voter_needs_its_own_vote_to_be_durable():
-    """Symptom: a write completion from an older term is counted as the vote (openraft#1960).
-
-    Covers raft-bug-60.
-    """
+    """Symptom: a write completion from an older term is counted as the vote (openraft#1960)."""
     lone = Bench(A, log=log_of(1, membership=Membership(frozenset((A,)))), disk_is_slow=True).at(0.15)
     assert lone.core.role is Role.CANDIDATE
     lone.finish_writes()
@@ -417,8 +354,6 @@ def test_a_single_voter_needs_its_own_vote_to_be_durable():
 def test_completing_an_earlier_write_does_not_make_the_candidates_vote_durable():
     """Symptom: a write completion from an older term is counted (openraft#1960). Here that write holds a leader's
     entries.
-
-    Covers raft-bug-60.
     """
     member = Bench(A, disk_is_slow=True).oversleep(FAR).get(B, append(1, (1, 1), 1))
     earlier = member.writes[-1].number
@@ -429,10 +364,7 @@ def test_completing_an_earlier_write_does_not_make_the_candidates_vote_durable()
 
 
 def test_a_restarted_member_campaigns_promptly():
-    """Symptom: a long first timer hangs the cluster (openraft 228077a6).
-
-    Covers raft-bug-62.
-    """
+    """Symptom: a long first timer hangs the cluster (openraft 228077a6)."""
     member = Bench(A, ceiling=0.1).at(0.15)
     assert member.take(PreVoteRequest)
 
@@ -483,7 +415,7 @@ def test_competing_candidates_are_separated_by_different_timeouts():
     """Symptom: election timers run in lockstep (openraft 5e15946d). Here, both rank and randomness separate
     them.
 
-    Covers raft-rule-45, raft-bug-59.
+    Compare Raft, 5.2.
     """
     dues = set()
     for me in (A, B, C):
@@ -510,10 +442,7 @@ def test_a_late_self_vote_after_a_lost_election_is_ignored():
 
 
 def test_a_leader_appends_a_no_op_and_counts_replicas_only_for_its_own_term():
-    """Raft, 5.4.2, figure 8; symptoms: bakwc/PySyncObj#110, #169, logcabin#44.
-
-    Covers raft-rule-27, raft-rule-50, raft-bug-106.
-    """
+    """Raft, 5.4.2, figure 8; symptoms: bakwc/PySyncObj#110, #169, logcabin#44."""
     leader = Bench(A, log=log_of(1, 2, 2), term=3).win()
     assert leader.terms == [1, 2, 2, 4]
     leader.get(B, AppendResponse(Term(4), True, LogIndex(3)))
@@ -524,10 +453,7 @@ def test_a_leader_appends_a_no_op_and_counts_replicas_only_for_its_own_term():
 
 
 def test_a_leader_counts_only_the_durable_part_of_its_own_log():
-    """Raft dissertation, 10.2.1; symptom: the leader's own unsynced entries counted.
-
-    Covers raft-rule-125.
-    """
+    """Raft dissertation, 10.2.1; symptom: the leader's own unsynced entries counted."""
     leader = Bench(A).lead()
     leader.disk_is_slow = True
     proposed = leader.propose()
@@ -538,7 +464,7 @@ def test_a_leader_counts_only_the_durable_part_of_its_own_log():
 
 
 def test_the_followers_alone_can_commit_while_the_leaders_disk_is_slow():
-    """Covers raft-rule-126."""
+    """Dissertation, 10.2.1."""
     leader = Bench(A).lead()
     leader.disk_is_slow = True
     proposed = leader.propose()
@@ -559,10 +485,7 @@ def test_retried_pre_votes_do_not_flood():
 
 
 def test_a_removed_member_with_a_higher_term_cannot_depose_the_leader():
-    """Symptom: a non-voter with a higher term keeps forcing leaders to step down (hashicorp/raft#524 to #526).
-
-    Covers raft-bug-18.
-    """
+    """Symptom: a non-voter with a higher term keeps forcing leaders to step down (hashicorp/raft#524 to #526)."""
     leader = Bench(A).lead()
     leader.get(D, pre_vote(99), vote(99))
     assert leader.core.role is Role.LEADER and leader.core.term == 2 and not leader.stops
@@ -571,8 +494,6 @@ def test_a_removed_member_with_a_higher_term_cannot_depose_the_leader():
 def test_a_voter_cut_off_from_the_leader_does_not_depose_it():
     """Symptom: the leader is cut off from one voter that the other members can still reach
     (cockroachdb/cockroach#92089).
-
-    Covers raft-bug-55.
     """
     leader = Bench(A).lead().keep_lease(0.3, B)
     leader.get(C, pre_vote(3), vote(3))
@@ -583,7 +504,7 @@ def test_a_vote_is_stored_even_if_the_term_is_unchanged():
     """Symptom: a member votes twice across a crash (willemt/raft#47). Here, the vote is the only state that
     changes.
 
-    Covers raft-rule-1.
+    Raft, figure 2.
     """
     member = Bench(B, term=5, disk_is_slow=True).oversleep(FAR).get(A, vote(5))
     assert not member.take(VoteResponse)

@@ -21,39 +21,27 @@ def follower(*terms: int, **options) -> Bench:
 
 
 def test_a_matching_append_is_accepted_and_acknowledged():
-    """Raft, figure 2, AppendEntries 3 and 4.
-
-    Covers raft-rule-15.
-    """
+    """Raft, figure 2, AppendEntries 3 and 4."""
     bench = follower(1).get(A, append(2, (1, 1), 2, 2))
     assert bench.terms == [1, 2, 2]
     assert bench.last(AppendResponse) == AppendResponse(Term(2), True, LogIndex(3))
 
 
 def test_an_append_of_an_older_term_is_rejected_with_the_current_term():
-    """Raft, figure 2, AppendEntries 1; 5.1.
-
-    Covers raft-rule-12.
-    """
+    """Raft, figure 2, AppendEntries 1; 5.1."""
     bench = follower(1, term=5).get(A, append(4, (1, 1), 4))
     answer = bench.last(AppendResponse)
     assert not answer.success and answer.term == 5 and bench.terms == [1]
 
 
 def test_an_append_that_fails_the_consistency_check_is_rejected():
-    """Raft, figure 2, AppendEntries 2.
-
-    Covers raft-rule-13.
-    """
+    """Raft, figure 2, AppendEntries 2."""
     bench = follower(1, 2).get(A, append(3, (2, 1), 3))
     assert not bench.last(AppendResponse).success and bench.terms == [1, 2]
 
 
 def test_conflicting_entries_are_deleted_with_all_that_follow():
-    """Raft, figure 2, AppendEntries 3: "delete the existing entry and all that follow it".
-
-    Covers raft-rule-14.
-    """
+    """Raft, figure 2, AppendEntries 3: "delete the existing entry and all that follow it"."""
     bench = follower(1, 2, 2, 2).get(A, append(3, (2, 2), 3))
     assert bench.terms == [1, 2, 3]
     assert bench.writes[-1].truncate_from == 3
@@ -63,7 +51,7 @@ def test_a_matching_suffix_is_not_truncated_by_a_late_append():
     """Symptom: a duplicate append truncates later entries (hashicorp/raft 0f31a01, openraft 9540c904,
     raftos#26).
 
-    Covers raft-rule-14, raft-bug-66.
+    Raft, figure 2.
     """
     first, second = append(2, (1, 1), 2), append(2, (2, 2), 2, 2)
     bench = follower(1).get(A, first, second)
@@ -76,7 +64,7 @@ def test_a_matching_suffix_is_not_truncated_by_a_late_append():
 def test_reordered_and_duplicated_appends_produce_the_same_log(order, again):
     """Symptom: match or commit index go backwards under reordering (PySyncObj#166, #167, raftos#25).
 
-    Covers raft-rule-66, raft-bug-107.
+    Raft, 5.6.
     """
     messages = [append(2, (1 + n, 2 if n else 1), 2, commit=n) for n in range(5)]
     bench = follower(1)
@@ -134,10 +122,7 @@ def test_a_new_term_clears_the_reorder_buffer():
 
 
 def test_an_append_commits_only_entries_that_it_proves_to_match():
-    """Raft, figure 2, AppendEntries 5: min(leaderCommit, index of last new entry).
-
-    Covers raft-rule-16.
-    """
+    """Raft, figure 2, AppendEntries 5: min(leaderCommit, index of last new entry)."""
     bench = follower(1, 1, 1).get(A, append(2, (1, 1), commit=3))
     assert bench.core.commit_index == 1
     bench.get(A, append(2, (1, 1), 2, commit=9))
@@ -147,7 +132,7 @@ def test_an_append_commits_only_entries_that_it_proves_to_match():
 def test_the_commit_index_never_decreases():
     """Symptom: the commit index regresses (etcd-io/raft 8ecce32; PySyncObj#166).
 
-    Covers raft-rule-4, raft-bug-70.
+    Raft, figure 2.
     """
     bench = follower(1).get(A, append(2, (1, 1), 2, 2, commit=3))
     bench.get(A, append(2, (1, 1), 2, commit=1), CommitNotice(Term(2), LogIndex(1)), beat(2, 5, commit=0))
@@ -167,7 +152,7 @@ def test_a_commit_notice_of_an_old_term_changes_nothing():
 def test_an_append_is_acknowledged_only_when_its_entries_are_durable():
     """Symptom: entries are acknowledged and then lost (PySyncObj#84; openraft docs io_ordering).
 
-    Covers raft-rule-1, raft-bug-64.
+    Raft, figure 2.
     """
     bench = follower(1, disk_is_slow=True).get(A, append(2, (1, 1), 2))
     assert not bench.take(AppendResponse)
@@ -175,10 +160,7 @@ def test_an_append_is_acknowledged_only_when_its_entries_are_durable():
 
 
 def test_a_late_completion_does_not_make_replaced_entries_durable():
-    """Symptom: ABA across terms (etcd async_storage_writes_append_aba_race; openraft cecb5de8).
-
-    Covers raft-bug-68.
-    """
+    """Symptom: ABA across terms (etcd async_storage_writes_append_aba_race; openraft cecb5de8)."""
     bench = follower(1, disk_is_slow=True).get(A, append(2, (1, 1), 2, 2))
     first = bench.writes[-1].number
     bench.get(C, append(3, (1, 1), 3, 3))
@@ -188,10 +170,7 @@ def test_a_late_completion_does_not_make_replaced_entries_durable():
 
 
 def test_a_truncation_lowers_the_durable_index():
-    """Symptom: entries acknowledged as durable after a truncation (ClickHouse#102629).
-
-    Covers raft-bug-67.
-    """
+    """Symptom: entries acknowledged as durable after a truncation (ClickHouse#102629)."""
     bench = follower(1, 2, 2, 2)
     bench.disk_is_slow = True
     bench.get(A, append(3, (2, 2), 3))
@@ -199,7 +178,7 @@ def test_a_truncation_lowers_the_durable_index():
 
 
 def test_a_heartbeat_response_does_not_wait_for_entries_once_the_term_is_durable():
-    """Covers raft-rule-10."""
+    """Compare Raft, figure 2."""
     bench = follower(1, disk_is_slow=True).get(A, beat(2)).finish_writes()
     bench.sent.clear()
     bench.get(A, append(2, (1, 1), 2), beat(2, 2))
@@ -209,7 +188,7 @@ def test_a_heartbeat_response_does_not_wait_for_entries_once_the_term_is_durable
 def test_a_heartbeat_response_waits_for_a_new_term_to_be_durable():
     """Symptom: term never stored (PySyncObj#201, #202).
 
-    Covers raft-rule-1, raft-bug-63.
+    Raft, figure 2.
     """
     bench = follower(1, disk_is_slow=True).get(A, beat(2))
     assert not bench.take(HeartbeatResponse)
@@ -244,7 +223,7 @@ def test_a_heartbeat_never_makes_a_short_log_look_reverted():
     """Symptom: a heartbeat that uses the commit index as its log position makes the log appear to have lost
     entries (openraft#1500).
 
-    Covers raft-rule-10, raft-bug-110.
+    Compare Raft, figure 2.
     """
     bench = follower(1).get(A, beat(2, commit=50))
     assert bench.core.commit_index == 1 and not bench.take(AppendResponse)
@@ -263,7 +242,7 @@ def test_a_large_commit_is_applied_in_batches_without_delay_between_them():
 def test_a_second_leader_in_the_same_term_fails_an_assertion():
     """This can only be a bug. Symptom: the member tolerates two leaders instead of stopping (eBay/NuRaft#531).
 
-    Covers raft-rule-33, raft-bug-111.
+    Raft, 5.1.
     """
     leader = Bench(A).lead()
     with pytest.raises(AssertionError):
@@ -271,10 +250,7 @@ def test_a_second_leader_in_the_same_term_fails_an_assertion():
 
 
 def test_a_committed_entry_is_never_replaced():
-    """Raft, 5.4.3; symptoms: eBay/NuRaft#185, canonical/raft#355.
-
-    Covers raft-rule-62, raft-bug-71, raft-bug-82.
-    """
+    """Raft, 5.4.3; symptoms: eBay/NuRaft#185, canonical/raft#355."""
     bench = follower(1).get(A, append(2, (1, 1), 2, commit=2))
     bench.get(C, append(3, (1, 1), 3))
     assert bench.terms == [1, 2]
@@ -283,7 +259,7 @@ def test_a_committed_entry_is_never_replaced():
 def test_duplicated_messages_change_nothing():
     """UDP can duplicate any message.
 
-    Covers raft-rule-64.
+    Raft, 5.5.
     """
     bench = follower(1)
     for message in (beat(2), append(2, (1, 1), 2, 2, commit=3), CommitNotice(Term(2), LogIndex(3)), vote(2)):
@@ -321,10 +297,7 @@ FIGURE_7 = {
 
 @pytest.mark.parametrize("name", "abcdef")
 def test_a_new_leader_makes_every_log_of_figure_7_equal_to_its_own(name):
-    """Raft, 5.3, figure 7. The repair takes one round trip per conflicting term, not one per entry.
-
-    Covers raft-rule-55.
-    """
+    """Raft, 5.3, figure 7. The repair takes one round trip per conflicting term, not one per entry."""
     leader = Bench(A, log=log_of(*FIGURE_7["leader"]), term=7).win()
     other = Bench(C, log=log_of(*FIGURE_7[name]), term=7).oversleep(FAR)
     rounds = 0
@@ -341,7 +314,7 @@ logs = st.lists(st.integers(1, 5), min_size=1, max_size=12).map(sorted)
 
 @given(logs, st.integers(0, 14), st.integers(0, 6), st.integers(0, 4))
 def test_find_conflict_returns_the_last_index_with_no_higher_term(terms, index, term, compacted):
-    """Covers raft-rule-56."""
+    """Raft, 5.3."""
     log = Log(None, log_of(*terms))
     compacted = min(compacted, len(terms))
     if compacted:
@@ -359,7 +332,7 @@ def test_find_conflict_returns_the_last_index_with_no_higher_term(terms, index, 
 def test_probing_always_terminates(ours, theirs):
     """Both sides skip back over whole conflicting terms until they agree, and never loop.
 
-    Covers raft-rule-56.
+    Raft, 5.3.
     """
     leader, other = Log(None, log_of(*ours)), Log(None, log_of(*theirs))
     place, steps = leader.last_index, 0

@@ -90,7 +90,7 @@ def test_the_release_waits_no_longer_than_the_old_lease():
 def test_nothing_is_proposed_while_handing_over():
     """Symptom: writes during the transfer make the target lose (hashicorp/raft#581).
 
-    Covers raft-rule-117, raft-bug-97.
+    Dissertation, 3.10.
     """
     leader = host()
     hand_over(leader, B)
@@ -98,7 +98,7 @@ def test_nothing_is_proposed_while_handing_over():
 
 
 def test_the_host_keeps_running_while_a_slow_target_catches_up():
-    """Covers raft-rule-117."""
+    """Dissertation, 3.10."""
     leader = host()
     for _ in range(100):
         leader.propose()
@@ -112,7 +112,7 @@ def test_the_host_keeps_running_while_a_slow_target_catches_up():
 def test_the_transfer_is_aborted_and_hosting_continues_if_the_target_never_catches_up():
     """Symptoms: the transfer flag is never cleared (hashicorp/raft#493); writes stay paused (NuRaft#659).
 
-    Covers raft-rule-120, raft-bug-97, raft-bug-100.
+    Compare dissertation, 3.10. Related bugs: hashicorp/raft#581; NuRaft#357.
     """
     leader = host()
     for _ in range(100):
@@ -128,8 +128,6 @@ def test_the_transfer_is_aborted_and_hosting_continues_if_the_target_never_catch
 def test_the_target_cannot_be_the_leader_a_learner_or_a_non_member(target):
     """Symptoms: leadership goes to a learner (etcd-io/raft db54973, raft-rs#165) or a removed member
     (hashicorp#816fc51).
-
-    Covers raft-bug-39.
     """
     membership = Membership(frozenset((A, B, C)), learners=frozenset((D,)))
     leader = host(log=log_of(1, membership=membership))
@@ -157,10 +155,7 @@ def test_a_hand_over_to_another_member_is_rejected_while_one_is_in_progress():
 
 
 def test_a_pending_transfer_does_not_outlive_its_term():
-    """Symptoms: writes are still rejected much later (hashicorp/raft#696, redpanda#24404); NuRaft#357.
-
-    Covers raft-bug-96.
-    """
+    """Symptoms: writes are still rejected much later (hashicorp/raft#696, redpanda#24404); NuRaft#357."""
     leader = host()
     leader.host_is_slow = True
     hand_over(leader, B)
@@ -194,8 +189,6 @@ def test_the_hand_over_message_is_retransmitted_until_the_target_campaigns():
 def test_an_election_is_possible_if_the_target_crashes_after_the_host_stopped():
     """Symptoms: stale reads and no recovery, because heartbeats continue after the target has crashed
     (openraft#1747).
-
-    Covers raft-bug-90.
     """
     leader = host()
     hand_over(leader, B)
@@ -220,7 +213,7 @@ def test_the_host_that_handed_over_may_become_host_again():
 def test_the_target_campaigns_at_once_with_the_release_and_without_a_pre_vote():
     """Symptom: the transfer never works with pre-vote on (lni/dragonboat#223).
 
-    Covers raft-rule-119, raft-bug-99.
+    Dissertation, 3.10.
     """
     target = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2), beat(2))
     target.sent.clear()
@@ -232,7 +225,7 @@ def test_the_target_campaigns_at_once_with_the_release_and_without_a_pre_vote():
 def test_the_release_in_the_vote_request_lifts_the_voters_promise():
     """Symptom: the target can never win, because heartbeats have renewed the leases (openraft 4490c678).
 
-    Covers raft-rule-90, raft-bug-47.
+    Dissertation, 4.2.3.
     """
     voter = Bench(C).oversleep(FAR).get(A, beat(2))
     assert not voter.get(B, vote(3)).last(VoteResponse).granted
@@ -263,10 +256,7 @@ def test_a_release_from_an_earlier_term_has_no_effect():
 
 
 def test_a_hand_over_of_an_old_term_is_ignored():
-    """Symptom: a removed member wins through a late TimeoutNow (etcd-io/raft 816fc51).
-
-    Covers raft-bug-98.
-    """
+    """Symptom: a removed member wins through a late TimeoutNow (etcd-io/raft 816fc51)."""
     target = Bench(B, term=4).oversleep(FAR).get(A, HandOver(Term(2), RELEASE))
     assert target.core.role is Role.FOLLOWER and target.core.term == 4
 
@@ -277,20 +267,14 @@ def test_a_hand_over_with_another_members_release_is_ignored():
 
 
 def test_a_learner_or_removed_member_ignores_a_hand_over():
-    """Symptom: etcd-io/raft 816fc51, cockroachdb#8535.
-
-    Covers raft-bug-98.
-    """
+    """Symptom: etcd-io/raft 816fc51, cockroachdb#8535."""
     membership = Membership(frozenset((A, C)), learners=frozenset((B,)))
     target = Bench(B, log=log_of(1, membership=membership)).oversleep(FAR).get(A, beat(2))
     assert target.get(A, HandOver(Term(2), RELEASE)).core.role is Role.FOLLOWER
 
 
 def test_a_duplicate_hand_over_to_a_candidate_or_leader_changes_nothing():
-    """Symptom: a transfer to a candidate blocks for ever (hashicorp/raft#413).
-
-    Covers raft-bug-101.
-    """
+    """Symptom: a transfer to a candidate blocks for ever (hashicorp/raft#413)."""
     target = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2), beat(2)).get(A, HandOver(Term(2), RELEASE))
     term = target.core.term
     target.get(A, HandOver(Term(2), RELEASE))
@@ -300,7 +284,7 @@ def test_a_duplicate_hand_over_to_a_candidate_or_leader_changes_nothing():
 def test_the_old_leaders_late_appends_do_not_end_the_targets_candidacy():
     """Symptom: hashicorp/raft#487.
 
-    Covers raft-bug-97.
+    Related bug: hashicorp/raft#581.
     """
     target = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2), beat(2)).get(A, HandOver(Term(2), RELEASE))
     target.get(A, append(2, (2, 2), commit=2), beat(2, 9))
@@ -325,7 +309,7 @@ def test_a_leader_grants_no_votes_before_it_releases_its_lease():
 def test_no_read_is_answered_after_the_release():
     """Symptom: stale lease read during a transfer (openraft#1747).
 
-    Covers raft-rule-116, raft-bug-90.
+    Dissertation, 6.4.1.
     """
     leader = host()
     hand_over(leader, B)
@@ -385,10 +369,7 @@ def test_a_leader_with_a_stalled_disk_stays_if_no_other_member_is_better():
 
 
 def test_become_host_comes_after_the_leaders_no_op_is_committed_and_applied():
-    """Symptom: BecomeLeader delivered before the state machine caught up (NuRaft#662).
-
-    Covers raft-bug-104.
-    """
+    """Symptom: BecomeLeader delivered before the state machine caught up (NuRaft#662)."""
     leader = Bench(A, log=log_of(1, 1, 1)).win().answer_heartbeats(B, C)
     assert not leader.hosted
     leader.answer_appends(B)
@@ -413,10 +394,7 @@ def test_become_host_waits_for_the_previous_server_function_to_stop():
 
 
 def test_become_host_and_stop_host_effects_come_in_pairs():
-    """Symptom: missed notifications (hashicorp/raft#384, vault#8547).
-
-    Covers raft-bug-102.
-    """
+    """Symptom: missed notifications (hashicorp/raft#384, vault#8547)."""
     member = Bench(A)
     for _ in range(3):
         member.lead()
@@ -426,10 +404,7 @@ def test_become_host_and_stop_host_effects_come_in_pairs():
 
 
 def test_a_leader_whose_server_function_failed_can_resign():
-    """Symptom: a leader whose application failed keeps leading (nomad#8470, consul#5047).
-
-    Covers raft-bug-103.
-    """
+    """Symptom: a leader whose application failed keeps leading (nomad#8470, consul#5047)."""
     leader = host()
     leader.core.resign(leader.now, 5.0)
     leader.round()
@@ -442,14 +417,14 @@ def test_a_leader_whose_server_function_failed_can_resign():
 def test_a_proposal_carries_the_term_of_the_host_session():
     """Symptom: a request accepted by the old leader under the new term (NuRaft#294).
 
-    Covers raft-rule-49, raft-bug-105.
+    Raft, 5.3.
     """
     leader = host()
     assert leader.propose().term == leader.core.host_term == 2
 
 
 def test_a_heartbeat_response_from_an_earlier_term_does_not_back_a_later_lease():
-    """Covers raft-bug-94."""
+    """Related bug: cockroachdb/cockroach#133764."""
     leader = host()
     old = HeartbeatResponse(Term(2), 1, 0.1, LogIndex(2))
     leader.at(leader.core.lease_until)
@@ -461,7 +436,7 @@ def test_a_heartbeat_response_from_an_earlier_term_does_not_back_a_later_lease()
 def test_the_uncommitted_tail_of_the_log_is_bounded():
     """Scenario: bounded log growth in a partition.
 
-    Covers raft-bug-108.
+    Related bug: etcd-io/raft a370b6f.
     """
     leader = host()
     big = "x" * (1 << 20)
@@ -505,10 +480,7 @@ def test_a_hand_over_does_not_wait_forever_for_a_membership_change():
 
 
 def test_a_newly_promoted_target_receives_its_promotion_before_it_must_campaign():
-    """Symptom: transfer to a just promoted learner panics or fails (openraft#1805).
-
-    Covers raft-bug-36.
-    """
+    """Symptom: transfer to a just promoted learner panics or fails (openraft#1805)."""
     leader, made = joint_host()
     assert hand_over(leader, D)
     leader.answer_appends(B, C).answer_appends(B, C)

@@ -266,7 +266,7 @@ def with_hints(table: Cluster, given: dict[MemberId, int]) -> Cluster:
     return table
 
 
-# --- bugs in other implementations (docs/contributing/known-raft-bugs.md, 51 to 53) ---
+# --- bugs in other implementations ---
 
 
 @pytest.mark.parametrize("rank", [0, 1, None])
@@ -275,8 +275,6 @@ def test_a_vote_is_never_denied_because_of_rank(rank):
     reporting a live leader after the heartbeats have stopped.
 
     A vote depends only on promises, terms and logs, never on rank.
-
-    Covers raft-bug-51.
     """
     voter = Bench(C).oversleep(FAR).get(A, Heartbeat(Term(1), 1, 0.075, LogIndex(0), rank))
     voter.core._state.policy.fitness.order = (Ranked(A, 255), Ranked(C, 250), Ranked(B, 1))
@@ -286,10 +284,7 @@ def test_a_vote_is_never_denied_because_of_rank(rank):
 
 
 def test_the_lowest_ranked_member_is_elected_if_it_is_the_only_candidate():
-    """Symptom: priorities decay to values that no peer has, and the election stalls (NuRaft#661).
-
-    Covers raft-bug-51.
-    """
+    """Symptom: priorities decay to values that no peer has, and the election stalls (NuRaft#661)."""
     table = with_hints(cluster_of(A, B, C), {A: 255, B: 200, C: 1})
     table.with_host()
     table.run(1.0)
@@ -304,10 +299,7 @@ def test_the_lowest_ranked_member_is_elected_if_it_is_the_only_candidate():
 
 
 def test_a_fit_joiner_that_cannot_campaign_yet_does_not_block_elections():
-    """Symptom: a joiner with its election timer off keeps its high priority and denies all votes (NuRaft#270).
-
-    Covers raft-bug-52.
-    """
+    """Symptom: a joiner with its election timer off keeps its high priority and denies all votes (NuRaft#270)."""
     membership = Membership(VOTERS, learners=frozenset((D,)))
     table = Cluster(*(Bench(name, log=log_of(1, membership=membership)) for name in (A, B, C)))
     table.benches[D] = Bench(D, log=[], term=0)
@@ -322,8 +314,6 @@ def test_a_fit_joiner_that_cannot_campaign_yet_does_not_block_elections():
 def test_the_least_fit_member_leads_if_it_is_the_only_eligible_one():
     """Symptoms: a member of priority 0 leads by accident or blocks the cluster, when it is the only one with the
     full log or the only one left (NuRaft#436).
-
-    Covers raft-bug-53.
     """
     newest = log_of(1, 1, 1, 1)
     table = with_hints(cluster_of(A, B, C, logs={C: newest}), {A: 255, B: 255, C: 1})

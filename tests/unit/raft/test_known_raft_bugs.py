@@ -1,6 +1,4 @@
-"""Deterministic multi-member scenarios for bugs in other Raft implementations. See
-docs/contributing/known-raft-bugs.md.
-"""
+"""Deterministic multi-member scenarios for bugs in other Raft implementations."""
 
 from __future__ import annotations
 
@@ -39,8 +37,6 @@ def test_new_voters_elect_a_leader_without_knowing_that_the_change_is_committed(
     Five voters shrink to three. The leader crashes while it is the only member that knows the change is committed,
     and the two removed members shut down. The two survivors are a minority of the old five voters, but a majority
     of the new three.
-
-    Covers raft-bug-3.
     """
     table = settled(FIVE)
     host = table.with_host()
@@ -63,8 +59,6 @@ def test_a_joint_membership_elects_a_leader_when_longer_logs_have_lower_terms():
     """Symptom: no leader is ever elected, because pre-vote rejections carry no term (databendlabs/openraft#1796).
 
     A has crashed. B and D have the change and are in term 1. C and E lack it and are in term 6.
-
-    Covers raft-bug-45.
     """
     long = [*log_of(1), entry(2, 1, membership=JOINT), entry(3, 1)]
     table = Cluster(
@@ -91,8 +85,6 @@ def test_a_partition_during_a_membership_change_loses_nothing_and_allows_no_seco
 
     Tries every partition of five members at every step of a change. Then the original host crashes and the
     partition heals.
-
-    Covers raft-bug-31.
     """
     for side in SIDES:
         table = settled(FIVE, learners=frozenset((D, E)))

@@ -25,7 +25,7 @@ from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, D, E, a
 def test_a_lease_ends_before_its_promise_under_any_tolerated_clock_drift():
     """Starting at time s, a promise P lasts at least until s + P/1.1, and a lease L at most until s + L/0.9.
 
-    Covers raft-rule-67.
+    Compare Raft, 5.6.
     """
     assert LEASE_FRACTION / 0.9 < 1 / 1.1
 
@@ -82,7 +82,7 @@ def test_a_restarted_member_waits_out_its_ceiling_before_it_campaigns():
 
 
 def test_a_promise_withholds_votes_and_pre_votes_and_reports_the_remaining_time():
-    """Covers raft-rule-35."""
+    """Compare Raft, 5.1."""
     member = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075))
     member.oversleep(FAR + 0.025).sent.clear()
     refusal = member.get(C, pre_vote(3)).last(PreVoteResponse)
@@ -130,7 +130,7 @@ def test_a_learner_promises_too():
 def test_the_lease_is_measured_from_the_heartbeat_and_not_from_the_response():
     """Symptom: the lease lasts too long when ticks are late (etcd-io/etcd#6005, tikv/tikv#964, #1301).
 
-    Covers raft-rule-115, raft-bug-88.
+    Dissertation, 6.4.1.
     """
     leader = Bench(A).win()
     sent_at = leader.now
@@ -140,10 +140,7 @@ def test_the_lease_is_measured_from_the_heartbeat_and_not_from_the_response():
 
 
 def test_an_old_response_does_not_renew_the_lease():
-    """Symptom: a stale read is confirmed by delayed responses (etcd-io/etcd#20418, etcd-io/raft#397).
-
-    Covers raft-bug-87.
-    """
+    """Symptom: a stale read is confirmed by delayed responses (etcd-io/etcd#20418, etcd-io/raft#397)."""
     lease = Lease(A, TIMING, first_due=1.0)
     membership = Membership(frozenset((A, B, C)))
     first = lease.begin_round(0.0)
@@ -216,7 +213,7 @@ def test_a_late_response_does_not_restore_a_lost_lease():
     """The lease doubles as check-quorum: a leader that loses it steps down, so a term has at most one host
     session.
 
-    Covers raft-bug-89.
+    Related bug: tikv/raft-rs#141.
     """
     leader = Bench(A).lead()
     leader.at(leader.now + 0.02)
@@ -231,10 +228,7 @@ def test_a_late_response_does_not_restore_a_lost_lease():
 @pytest.mark.parametrize("pause_s", [0.075, 1.0, 30.0, 2**31 / 1000, 25 * 86_400.0])
 @pytest.mark.parametrize("first", ["tick", "message", "propose", "stored"])
 def test_a_host_that_wakes_from_a_long_pause_stops_before_doing_anything_else(pause_s, first):
-    """Symptoms: a dead member counts as alive after 24.8 days (NuRaft#660); tikv/tikv#1301; etcd-io/etcd#15247.
-
-    Covers raft-bug-93.
-    """
+    """Symptoms: a dead member counts as alive after 24.8 days (NuRaft#660); tikv/tikv#1301; etcd-io/etcd#15247."""
     host = Bench(A).lead()
     host.sent.clear()
     host.oversleep(host.now + pause_s)
@@ -262,10 +256,7 @@ def test_a_lease_that_expires_between_two_messages_of_one_round_stays_lost():
 
 
 def test_a_new_leader_serves_no_read_before_its_no_op_is_committed():
-    """Symptom: a stale read by a fresh leader (etcd-io/etcd#7331, tikv/tikv#6340, #9239; Raft, 8).
-
-    Covers raft-rule-110, raft-bug-86.
-    """
+    """Symptom: a stale read by a fresh leader (etcd-io/etcd#7331, tikv/tikv#6340, #9239; Raft, 8)."""
     leader = Bench(A).win().answer_heartbeats(B, C)
     assert leader.core.read_index(leader.now) is None
     leader.answer_appends(B)
@@ -275,8 +266,6 @@ def test_a_new_leader_serves_no_read_before_its_no_op_is_committed():
 def test_a_deposed_leader_or_an_expired_lease_serves_no_reads():
     """Symptom: a stale read from a deposed leader (etcd-io/etcd#20418); leases without check-quorum
     (tikv/raft-rs#141).
-
-    Covers raft-bug-87.
     """
     leader = Bench(A).lead()
     assert leader.core.read_index(leader.now) is not None
@@ -289,7 +278,7 @@ def test_a_deposed_leader_or_an_expired_lease_serves_no_reads():
 def test_a_read_needs_a_majority_not_one_less():
     """Symptom: reads served with majority - 1 (openraft d60f1e85).
 
-    Covers raft-rule-112, raft-bug-95.
+    Compare dissertation, 6.4.
     """
     five = Membership(frozenset((A, B, C, b"d", E)))
     leader = Bench(A, log=log_of(1, membership=five)).win((B, C)).answer_appends(B, C)
@@ -304,10 +293,7 @@ def test_a_host_keeps_its_lease_while_a_quorum_responds():
 
 
 def test_a_stalled_disk_does_not_delay_the_loss_of_the_lease():
-    """Symptom: leases revoked by a leader stuck in fdatasync (etcd-io/etcd#15247, #12528).
-
-    Covers raft-bug-91.
-    """
+    """Symptom: leases revoked by a leader stuck in fdatasync (etcd-io/etcd#15247, #12528)."""
     host = Bench(A).lead()
     host.disk_is_slow = True
     host.propose()
@@ -316,10 +302,7 @@ def test_a_stalled_disk_does_not_delay_the_loss_of_the_lease():
 
 
 def test_a_higher_term_ends_the_host_session_at_once():
-    """Symptom: a request accepted by the old leader under the new term (NuRaft#294).
-
-    Covers raft-bug-105.
-    """
+    """Symptom: a request accepted by the old leader under the new term (NuRaft#294)."""
     host = Bench(A).lead()
     host.get(B, append(9, (1, 1)))
     assert host.stops == [StopReason.HIGHER_TERM]
@@ -331,7 +314,7 @@ def test_a_deposed_host_grants_no_votes_until_its_server_function_has_stopped():
     """The old lease relies on the host's own support, so its vote could elect a second host. Found by
     exploration.
 
-    Covers raft-rule-35.
+    Compare Raft, 5.1.
     """
     host = Bench(A).lead()
     host.host_is_slow = True

@@ -285,7 +285,7 @@ def test_a_member_demoted_long_ago_does_not_campaign_after_a_restart():
 
 
 def test_a_leader_without_a_vote_hands_over():
-    """Covers raft-bug-5."""
+    """Related bugs: etcd-io/raft#79, #83, 72d62a1."""
     leader = Bench(A).lead()
     learner = Membership(frozenset((B, C)), learners=frozenset((A,)))
     leader.core._leader_role._append(b"", THREE.enter_joint((B, C), (A,)))
@@ -298,10 +298,7 @@ def test_a_leader_without_a_vote_hands_over():
 
 
 def test_a_learner_that_needed_only_a_snapshot_is_promoted():
-    """Symptom: promotion is considered only on append responses (rabbitmq/ra#584).
-
-    Covers raft-bug-38.
-    """
+    """Symptom: promotion is considered only on append responses (rabbitmq/ra#584)."""
     membership = Membership(frozenset((A, B)), learners=frozenset((D,)))
     leader = Bench(A, log=log_of(1, membership=membership)).lead((B,))
     last = leader.core.log.last_index

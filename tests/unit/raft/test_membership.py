@@ -74,10 +74,7 @@ def test_any_two_quorums_of_one_membership_share_a_voter(membership):
 
 @given(joint())
 def test_old_and_new_quorums_intersect_those_of_the_joint_membership(membership):
-    """Raft, 6: the old and the new voters can never make decisions independently.
-
-    Covers raft-rule-76.
-    """
+    """Raft, 6: the old and the new voters can never make decisions independently."""
     before, after = Membership(membership.outgoing), membership.leave_joint()
     for together in quorums_of(membership):
         assert all(together & chosen & membership.outgoing for chosen in quorums_of(before))
@@ -86,7 +83,7 @@ def test_old_and_new_quorums_intersect_those_of_the_joint_membership(membership)
 
 @given(memberships)
 def test_learners_never_count_toward_a_quorum(membership):
-    """Covers raft-bug-41."""
+    """Related bugs: openraft a10d9906, d882e743, 4d58a51e."""
     for chosen in SUBSETS:
         assert membership.has_quorum(chosen) == membership.has_quorum(chosen - membership.learners)
     assert not membership.has_quorum(membership.learners)
@@ -100,7 +97,7 @@ def test_a_quorum_is_possible_exactly_while_the_members_that_did_not_reject_form
 
 @given(memberships, st.lists(st.integers(0, 9), min_size=6, max_size=6))
 def test_the_quorum_value_is_the_largest_value_that_a_quorum_has_reached(membership, numbers):
-    """Covers raft-bug-13."""
+    """Related bug: databendlabs/openraft#1802."""
     values = dict(zip(PEOPLE, numbers, strict=True))
 
     def reached_by_quorum(value: int) -> bool:

@@ -36,10 +36,7 @@ def memberships(bench: Bench) -> list[Membership]:
 
 
 def test_a_membership_takes_effect_as_soon_as_it_is_appended():
-    """Raft, 6; symptoms: etcd-io/etcd#7280, #11284, #12359 (membership applied at commit).
-
-    Covers raft-rule-70, raft-bug-1, raft-bug-2, raft-bug-3.
-    """
+    """Raft, 6; symptoms: etcd-io/etcd#7280, #11284, #12359 (membership applied at commit)."""
     follower = Bench(B).oversleep(FAR)
     two = Membership(frozenset((A, B)))
     message = AppendEntries(Term(2), LogIndex(1), Term(1), (entry(2, 2, membership=two),), LogIndex(0))
@@ -48,10 +45,7 @@ def test_a_membership_takes_effect_as_soon_as_it_is_appended():
 
 
 def test_a_truncated_membership_is_rolled_back():
-    """Raft, 6; symptom: canonical/raft#250, #323.
-
-    Covers raft-rule-71.
-    """
+    """Raft, 6; symptom: canonical/raft#250, #323."""
     follower = Bench(B).oversleep(FAR)
     two = Membership(frozenset((A, B)))
     follower.get(A, AppendEntries(Term(2), LogIndex(1), Term(1), (entry(2, 2, membership=two),), LogIndex(0)))
@@ -62,7 +56,7 @@ def test_a_truncated_membership_is_rolled_back():
 def test_no_membership_change_starts_before_the_leaders_no_op_is_committed():
     """Symptom: the single-server bug (Ongaro, raft-dev, 2015).
 
-    Covers raft-rule-80, raft-bug-29.
+    Compare Raft, 6.
     """
     member = Bench(A).oversleep(FAR).get(B, append(2, (1, 1), 2, commit=2))
     assert member.core.commit_index == 2, "the membership is committed, by another leader"
@@ -95,7 +89,7 @@ def test_a_member_that_discarded_its_log_takes_no_part_in_elections_until_it_has
 def test_only_one_membership_change_runs_at_a_time():
     """Symptoms: valid changes rejected and invalid ones accepted (etcd-io/raft#80).
 
-    Covers raft-rule-82, raft-bug-4.
+    Raft, 6.
     """
     leader = Bench(A).lead()
     assert change(leader, (A, B)) is not None
@@ -108,7 +102,7 @@ def test_only_one_membership_change_runs_at_a_time():
 def test_the_leader_leaves_a_joint_membership_automatically_and_only_once():
     """Symptom: the entry that leaves the joint membership is proposed several times (etcd-io/raft bd3c759).
 
-    Covers raft-rule-77, raft-bug-9.
+    Raft, 6.
     """
     leader = Bench(A).lead()
     change(leader, (A, B))
@@ -121,7 +115,7 @@ def test_the_leader_leaves_a_joint_membership_automatically_and_only_once():
 def test_a_joint_entry_needs_a_majority_of_both_voter_sets():
     """Symptoms: openraft 6c0ccaf3, beb0302b; databendlabs/openraft#1802.
 
-    Covers raft-rule-75, raft-bug-12.
+    Raft, 6.
     """
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B)), learners=frozenset((C, D))))).lead(
         (B,)
@@ -138,7 +132,7 @@ def test_a_joint_entry_needs_a_majority_of_both_voter_sets():
 
 
 def test_a_change_that_would_invalidate_the_lease_is_rejected():
-    """Covers raft-rule-92."""
+    """Compare dissertation, 4.3."""
     leader = Bench(A).lead((B,))
     assert change(leader, (A, C)) is None, "C has promised nothing"
 
@@ -146,7 +140,7 @@ def test_a_change_that_would_invalidate_the_lease_is_rejected():
 def test_a_leader_does_not_remove_itself():
     """The leader hands over first. Symptoms: etcd-io/raft#79, #83; etcd-io/etcd#10563.
 
-    Covers raft-rule-88, raft-bug-5, raft-bug-6.
+    Compare dissertation, 4.2.2.
     """
     assert change(Bench(A).lead(), (B, C)) is None
 
@@ -154,8 +148,6 @@ def test_a_leader_does_not_remove_itself():
 def test_shrinking_to_one_voter_commits():
     """Symptom: a hang because the commit index is not rechecked when the quorum shrinks (etcd-io/etcd#4246,
     NuRaft#488, raft-rs#363).
-
-    Covers raft-bug-8.
     """
     leader = Bench(A).lead()
     change(leader, (A,))
@@ -168,7 +160,7 @@ def test_shrinking_to_one_voter_commits():
 def test_a_learner_does_not_count_toward_commits_and_is_promoted_when_caught_up():
     """Symptoms: openraft a10d9906; a member added before it exists freezes commits (EastGuard#150).
 
-    Covers raft-rule-84, raft-bug-30.
+    Dissertation, 4.2.1.
     """
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B)), learners=frozenset((D,))))).lead((B,))
     proposed = leader.propose()
@@ -182,17 +174,14 @@ def test_a_learner_does_not_count_toward_commits_and_is_promoted_when_caught_up(
 
 
 def test_an_unresponsive_joiner_is_not_promoted():
-    """Covers raft-rule-86."""
+    """Dissertation, 4.2.1."""
     leader = Bench(A, log=log_of(1, membership=WITH_D)).lead()
     leader.keep_lease(0.5, B, C)
     assert D not in leader.core.log.membership.all_voters
 
 
 def test_replication_progress_survives_a_membership_change():
-    """Symptoms: progress reset when a learner is promoted (openraft#584); NuRaft#473.
-
-    Covers raft-bug-14.
-    """
+    """Symptoms: progress reset when a learner is promoted (openraft#584); NuRaft#473."""
     leader = Bench(A).lead()
     before = leader.core._leader_role.replication.progress[B]
     change(leader, (A, B))
@@ -211,10 +200,7 @@ def test_a_response_from_a_removed_member_is_ignored():
 
 
 def test_a_new_member_does_not_cost_the_leader_its_lease():
-    """Symptom: a spurious step-down when a member is added (etcd-io/raft a3afec7).
-
-    Covers raft-bug-57.
-    """
+    """Symptom: a spurious step-down when a member is added (etcd-io/raft a3afec7)."""
     leader = Bench(A).lead()
     newcomers = (D, E, MemberId(b"f"), MemberId(b"g"))
     assert change(leader, (A, B, C), newcomers) is not None, "of seven, three would be no majority"
@@ -226,10 +212,7 @@ def test_only_the_leader_can_change_the_membership():
 
 
 def test_a_member_that_knows_of_its_removal_never_campaigns():
-    """Symptom: a removed member disrupts (hashicorp/raft#477).
-
-    Covers raft-bug-17.
-    """
+    """Symptom: a removed member disrupts (hashicorp/raft#477)."""
     removed = Bench(C).oversleep(FAR)
     two = Membership(frozenset((A, B)))
     removed.get(A, AppendEntries(Term(2), LogIndex(1), Term(1), (entry(2, 2, membership=two),), LogIndex(2)))
@@ -240,7 +223,7 @@ def test_a_member_that_knows_of_its_removal_never_campaigns():
 def test_a_restarted_member_derives_its_role_from_its_log():
     """Symptoms: openraft 39690593; dragonboat#204, #94.
 
-    Covers raft-bug-27, raft-bug-32, raft-bug-35, raft-bug-37.
+    Related bugs: bakwc/PySyncObj#133; etcd-io/etcd#19557, #20793.
     """
     promoted = WITH_D.enter_joint((A, B, C, D), ()).leave_joint()
     member = Bench(D, log=[*log_of(1, membership=WITH_D), entry(2, 1, membership=promoted)]).at(FAR)

@@ -37,7 +37,7 @@ def test_a_probe_sends_one_message_and_waits():
 
 
 def test_the_window_counts_messages():
-    """Covers raft-rule-128."""
+    """Dissertation, 10.2.2."""
     progress = replicating()
     for n in range(4):
         assert progress.may_send()
@@ -48,7 +48,7 @@ def test_the_window_counts_messages():
 
 
 def test_the_window_counts_bytes():
-    """Covers raft-rule-128."""
+    """Dissertation, 10.2.2."""
     progress = replicating()
     progress.record_sent(message(0, 20), 0.0)
     assert not progress.may_send()
@@ -58,7 +58,7 @@ def test_the_window_counts_bytes():
 def test_the_window_never_leaks_and_indexes_never_decrease(steps):
     """Symptom: replication stalls, in-flight bytes not reset (etcd-io/raft e419ba5, a370b6f).
 
-    Covers raft-rule-7, raft-bug-108.
+    Raft, figure 2.
     """
     progress, now, match = Progress(TIMING, LogIndex(10)), 0.0, 0
     for what, number in steps:
@@ -85,10 +85,7 @@ def test_the_window_never_leaks_and_indexes_never_decrease(steps):
 
 @pytest.mark.parametrize("sign_of_life", ["an append is answered", "a heartbeat is answered"])
 def test_the_first_response_from_an_unresponsive_follower_resets_the_backoff(sign_of_life):
-    """Symptom: the backoff state is cleared in only one of two places (databendlabs/openraft#1723).
-
-    Covers raft-bug-109.
-    """
+    """Symptom: the backoff state is cleared in only one of two places (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(10):
         progress.record_sent(message(0), float(n))
@@ -106,10 +103,7 @@ def test_the_first_response_from_an_unresponsive_follower_resets_the_backoff(sig
 
 
 def test_a_burst_of_errors_does_not_slow_down_later_appends():
-    """Symptom: every later message is delayed by 200 ms (databendlabs/openraft#1723).
-
-    Covers raft-bug-109.
-    """
+    """Symptom: every later message is delayed by 200 ms (databendlabs/openraft#1723)."""
     progress = replicating()
     for n in range(8):
         progress.record_sent(message(0), float(n))
@@ -125,7 +119,7 @@ def test_a_burst_of_errors_does_not_slow_down_later_appends():
 
 
 def test_a_follower_is_caught_up_only_if_it_is_close_and_replicating():
-    """Covers raft-rule-85."""
+    """Compare dissertation, 4.2.1."""
     progress = replicating(100)
     assert progress.is_caught_up(LogIndex(100 + CAUGHT_UP_ENTRIES - 1))
     assert not progress.is_caught_up(LogIndex(100 + CAUGHT_UP_ENTRIES))

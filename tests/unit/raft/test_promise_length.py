@@ -76,7 +76,7 @@ def test_an_outage_that_no_promise_could_outlast_does_not_lengthen_promises():
 
 
 def test_stalls_longer_than_the_lease_eventually_stop_causing_host_migrations():
-    """Covers raft-rule-69."""
+    """Compare Raft, 5.6."""
     cluster = cluster_of(A, B, C, timing=DEFAULT)
     hosts = []
     for _ in range(6):

@@ -28,7 +28,7 @@ def test_two_majorities_overlap_and_no_smaller_number_would_do(size):
 
 @given(members, members)
 def test_only_voters_count_toward_a_majority(voters, agreeing):
-    """Covers raft-bug-41."""
+    """Related bugs: openraft a10d9906, d882e743, 4d58a51e."""
     assert quorum.is_majority(voters, agreeing) == (2 * len(voters & agreeing) > len(voters))
 
 
@@ -48,7 +48,7 @@ def test_any_two_majorities_share_a_voter(size):
 
 @given(st.lists(st.integers(0, 20) | st.floats(0, 20), min_size=1, max_size=9))
 def test_the_majority_value_is_the_largest_that_a_majority_has_reached(values):
-    """Covers raft-bug-13."""
+    """Related bug: databendlabs/openraft#1802."""
     reached = [value for value in values if 2 * sum(other >= value for other in values) > len(values)]
     assert quorum.majority_value(values) == max(reached)
 

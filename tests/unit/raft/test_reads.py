@@ -29,7 +29,7 @@ def answers(leader: Bench) -> list[tuple[int, int | None]]:
 
 
 def test_a_read_is_confirmed_by_a_quorum_that_answers_a_heartbeat_sent_after_it():
-    """Covers raft-rule-112."""
+    """Compare dissertation, 6.4."""
     leader = host()
     number = ask(leader)
     assert answers(leader) == []
@@ -44,10 +44,7 @@ def test_a_read_does_not_wait_for_the_next_regular_heartbeat():
 
 
 def test_a_response_to_an_older_heartbeat_does_not_confirm_a_read():
-    """Symptom: delayed heartbeat responses confirm a retried read (etcd-io/etcd#20418, etcd-io/raft#397).
-
-    Covers raft-bug-87.
-    """
+    """Symptom: delayed heartbeat responses confirm a retried read (etcd-io/etcd#20418, etcd-io/raft#397)."""
     leader = host()
     older = leader.core._leader_role.lease.round
     ask(leader)
@@ -59,7 +56,7 @@ def test_a_response_to_an_older_heartbeat_does_not_confirm_a_read():
 def test_a_repeated_read_needs_its_own_confirmation():
     """The round that confirmed the first request does not confirm the second.
 
-    Covers raft-bug-87.
+    Related bugs: etcd-io/etcd#20418, etcd-io/raft#397.
     """
     leader = host()
     first = ask(leader)
@@ -102,10 +99,7 @@ def test_the_read_index_is_the_commit_index_at_the_time_of_the_request():
 
 
 def test_no_read_is_served_before_the_leaders_no_op_is_committed():
-    """Symptom: stale read by a fresh leader (etcd-io/etcd#7331, tikv/tikv#6340, #9239).
-
-    Covers raft-bug-86.
-    """
+    """Symptom: stale read by a fresh leader (etcd-io/etcd#7331, tikv/tikv#6340, #9239)."""
     leader = Bench(A).win().answer_heartbeats(B, C)
     assert ask(leader) is None
     assert ask(leader.answer_appends(B, C)) is not None
@@ -117,10 +111,7 @@ def test_followers_and_candidates_reject_reads():
 
 
 def test_a_minority_cannot_confirm_a_read():
-    """Symptom: reads are served with one response fewer than a majority (openraft d60f1e85).
-
-    Covers raft-bug-95.
-    """
+    """Symptom: reads are served with one response fewer than a majority (openraft d60f1e85)."""
     five = Membership(frozenset((A, B, C, D, E)))
     leader = Bench(A, log=log_of(1, membership=five)).lead((B, C))
     leader.sent.clear()
@@ -169,10 +160,7 @@ def test_losing_the_lease_rejects_all_pending_reads():
 
 
 def test_a_release_rejects_all_pending_and_future_reads():
-    """Symptom: reads not gated by a transfer (openraft#1747).
-
-    Covers raft-bug-90.
-    """
+    """Symptom: reads not gated by a transfer (openraft#1747)."""
     leader = host()
     number = ask(leader)
     leader.core.hand_over(B, leader.now)

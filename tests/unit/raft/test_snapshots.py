@@ -80,7 +80,7 @@ def test_a_follower_behind_the_compacted_log_gets_the_snapshot():
     """Symptom: a follower never catches up with a fully purged log (databendlabs/openraft#1828;
     etcd-io/etcd#10308).
 
-    Covers raft-rule-97, raft-bug-75.
+    Raft, 7.
     """
     leader = probe_behind(compacted_leader())
     assert leader.snapshots_sent == [C]
@@ -97,10 +97,7 @@ def test_an_unresponsive_follower_is_not_sent_a_snapshot():
 
 
 def test_a_follower_gets_the_entries_that_follow_its_snapshot():
-    """Scenario: a later append response confirms the snapshot (etcd-io/etcd#10308).
-
-    Covers raft-bug-74.
-    """
+    """Scenario: a later append response confirms the snapshot (etcd-io/etcd#10308)."""
     leader = probe_behind(compacted_leader())
     base = leader.core.log.base_index
     leader.propose()
@@ -112,7 +109,7 @@ def test_a_follower_gets_the_entries_that_follow_its_snapshot():
 def test_the_leader_probes_again_if_the_snapshot_acknowledgment_is_lost():
     """Otherwise the follower stays behind for the rest of the term. Found by simulation seed 44.
 
-    Covers raft-bug-40.
+    Related bugs: NuRaft#562, #590.
     """
     leader = probe_behind(compacted_leader())
     leader.sent.clear()
@@ -127,7 +124,7 @@ def test_a_snapshot_made_obsolete_by_compaction_is_followed_by_a_newer_one():
     """The log is compacted further during the transfer, so the follower needs more. Found by simulation seed
     593.
 
-    Covers raft-bug-85.
+    Related bug: tikv/raft-rs#417.
     """
     leader = probe_behind(compacted_leader(replace(NONE_KEPT, kept_bytes=0)))
     first = leader.core.log.base_index
@@ -221,10 +218,7 @@ def test_failing_snapshot_transfers_back_off():
 
 
 def test_responses_from_before_the_snapshot_do_not_end_its_transfer():
-    """Symptom: a follower is considered ready while its snapshot is still in flight (etcd-io/raft#31).
-
-    Covers raft-bug-73.
-    """
+    """Symptom: a follower is considered ready while its snapshot is still in flight (etcd-io/raft#31)."""
     leader = probe_behind(compacted_leader())
     leader.core._leader_role.replication.progress[C].match_index = LogIndex(1)
     leader.sent.clear()
@@ -235,7 +229,7 @@ def test_responses_from_before_the_snapshot_do_not_end_its_transfer():
 def test_a_compacted_index_never_matches():
     """Symptom: a message with term 0 "matches" a missing entry (etcd-io/raft#31).
 
-    Covers raft-bug-72, raft-bug-73.
+    Related bug: openraft#1795.
     """
     log = Log(meta(10, 3), [])
     assert log.term_at(LogIndex(9)) is None
@@ -244,7 +238,7 @@ def test_a_compacted_index_never_matches():
 
 
 def test_a_tail_is_kept_so_that_a_short_absence_needs_no_snapshot():
-    """Covers raft-rule-96."""
+    """Raft, 7."""
     leader = compacted_leader(SMALL)
     assert leader.core.log.snapshot_index - leader.core.log.base_index == 3
     assert leader.writes[-1].compact_to == leader.core.log.base_index
@@ -277,8 +271,6 @@ def test_a_snapshot_waits_until_the_entries_it_covers_are_durable():
 def test_a_failed_snapshot_is_requested_again():
     """Symptom: snapshots stop forever after a request is dropped but recorded as attempted
     (databendlabs/openraft#1829).
-
-    Covers raft-bug-76.
     """
     leader = Bench(A, timing=SMALL).lead((B,))
     for _ in range(12):
@@ -292,7 +284,7 @@ def test_a_failed_snapshot_is_requested_again():
 def test_a_snapshot_has_the_committed_membership_and_not_a_newer_one():
     """Symptoms: canonical/raft#250, #323; ClickHouse#105784; matrixone#23281; openraft#1808.
 
-    Covers raft-rule-95, raft-bug-20, raft-bug-21, raft-bug-26.
+    Raft, 7.
     """
     joint = THREE.enter_joint((A, B), ())
     log = Log(None, [*log_of(1, 1, 1), entry(4, 1, membership=joint), entry(5, 1)])
@@ -304,8 +296,6 @@ def test_a_snapshot_has_the_committed_membership_and_not_a_newer_one():
 def test_a_joint_membership_survives_a_snapshot_and_a_restart():
     """Symptoms: the joint membership is lost on restore (etcd-io/raft e515a67); a restart during it loses data
     (openraft 6c0ccaf3).
-
-    Covers raft-bug-10, raft-bug-11.
     """
     joint = THREE.enter_joint((A,), ())
     member = Bench(A, log=[], term=5, snapshot=meta(10, 3, joint, 7)).at(FAR)
@@ -326,8 +316,6 @@ def test_a_needed_snapshot_is_installed_and_acknowledged():
 def test_a_snapshot_that_arrives_late_changes_nothing():
     """Symptoms: applied index goes backwards (openraft eed681d5); conflicting snapshot at a committed index
     (openraft#1892); two outstanding ones (tikv/raft-rs#417).
-
-    Covers raft-bug-77.
     """
     follower = Bench(B, log=log_of(1, 1, 1, 1, 1)).at(FAR).get(A, append(2, (5, 1), 2, commit=6))
     follower.get(A, install(2, 4, 1))
@@ -336,16 +324,13 @@ def test_a_snapshot_that_arrives_late_changes_nothing():
 
 
 def test_a_second_snapshot_waits_for_the_first():
-    """Covers raft-bug-85."""
+    """Related bug: tikv/raft-rs#417."""
     follower = Bench(B).at(FAR).get(A, install(3, 50, 2), install(3, 60, 2))
     assert follower.installs == [meta(50, 2)]
 
 
 def test_a_suffix_that_agrees_with_the_snapshot_is_kept():
-    """Raft, figure 13, step 6.
-
-    Covers raft-rule-101.
-    """
+    """Raft, figure 13, step 6."""
     follower = Bench(B, log=log_of(1, 1, 1, 1, 1)).at(FAR).get(A, install(2, 3, 1))
     finish_install(follower)
     assert (follower.core.log.base_index, follower.core.log.last_index) == (3, 5)
@@ -354,7 +339,7 @@ def test_a_suffix_that_agrees_with_the_snapshot_is_kept():
 def test_a_suffix_that_conflicts_with_the_snapshot_is_discarded():
     """Symptom: conflicting logs after the install (openraft 674e78aa).
 
-    Covers raft-rule-102, raft-bug-80.
+    Raft, figure 13.
     """
     follower = Bench(B, log=log_of(1, 1, 1, 1, 1)).at(FAR).get(A, install(3, 3, 2))
     finish_install(follower)
@@ -363,10 +348,7 @@ def test_a_suffix_that_conflicts_with_the_snapshot_is_discarded():
 
 
 def test_nothing_is_applied_or_appended_while_a_snapshot_is_installed():
-    """Symptom: a snapshot installed concurrently with applying (openraft eed681d5, openraft#1761).
-
-    Covers raft-bug-78, raft-bug-79.
-    """
+    """Symptom: a snapshot installed concurrently with applying (openraft eed681d5, openraft#1761)."""
     follower = Bench(B, log=log_of(1, 1, 1, 1, 1)).at(FAR).get(A, beat(3)).get(A, install(3, 4, 1))
     follower.get(A, append(3, (5, 1), 3, commit=6), CommitNotice(Term(3), LogIndex(5)))
     assert not follower.applied and follower.core.log.last_index == 5
@@ -375,36 +357,27 @@ def test_nothing_is_applied_or_appended_while_a_snapshot_is_installed():
 
 
 def test_a_candidate_installs_a_snapshot_that_it_needs():
-    """Symptom: a candidate rejects the snapshot and loops for ever (vesoft-inc/nebula#1769).
-
-    Covers raft-bug-83.
-    """
+    """Symptom: a candidate rejects the snapshot and loops for ever (vesoft-inc/nebula#1769)."""
     member = Bench(B).at(FAR).stand()
     member.get(A, install(member.core.term, 50, 2))
     assert member.installs and member.core.role.value == "follower"
 
 
 def test_a_snapshot_of_an_old_leader_is_refused():
-    """Covers raft-rule-98."""
+    """Raft, figure 13."""
     follower = Bench(B, term=7).at(FAR).get(A, install(3, 50, 2))
     assert not follower.installs and follower.last(AppendResponse).term == 7
 
 
 def test_an_installed_snapshot_is_acknowledged_to_a_later_leader():
-    """Symptom: the joiner stalls for ever after a change during its snapshot (NuRaft#562, #590).
-
-    Covers raft-bug-40.
-    """
+    """Symptom: the joiner stalls for ever after a change during its snapshot (NuRaft#562, #590)."""
     follower = Bench(B).at(FAR).get(A, install(3, 50, 2)).get(C, beat(4))
     finish_install(follower)
     assert follower.last(AppendResponse, C) == AppendResponse(Term(4), True, LogIndex(50))
 
 
 def test_a_late_local_snapshot_does_not_replace_a_newer_one_from_the_leader():
-    """Symptom: the snapshot index goes backward when two snapshots race (NuRaft#479).
-
-    Covers raft-bug-84.
-    """
+    """Symptom: the snapshot index goes backward when two snapshots race (NuRaft#479)."""
     follower = Bench(B, timing=SMALL).at(FAR)
     follower.get(A, append(2, (1, 1), *[2] * 12, commit=13))
     assert follower.snapshots_taken == 1
@@ -417,8 +390,6 @@ def test_a_late_local_snapshot_does_not_replace_a_newer_one_from_the_leader():
 def test_the_first_no_op_after_a_restart_commits_what_the_snapshot_does_not_cover():
     """Symptom: reads return nothing after a restart because no no-op is appended (RedisLabs/redisraft#43, #18,
     #22).
-
-    Covers raft-bug-81.
     """
     lone = Membership(frozenset((A,)))
     member = Bench(A, log=[entry(11, 3, "x")], term=3, snapshot=meta(10, 3, lone)).at(FAR)
@@ -426,10 +397,7 @@ def test_the_first_no_op_after_a_restart_commits_what_the_snapshot_does_not_cove
 
 
 def test_a_restart_works_with_entries_kept_from_before_the_snapshot():
-    """Symptom: a gap between log and snapshot at restart (RedisLabs/redisraft#43).
-
-    Covers raft-bug-81.
-    """
+    """Symptom: a gap between log and snapshot at restart (RedisLabs/redisraft#43)."""
     tail = [entry(index, 2 if index < 9 else 3, str(index)) for index in range(7, 13)]
     member = Bench(B, log=tail, term=3, snapshot=meta(10, 3)).at(FAR)
     log = member.core.log
@@ -457,7 +425,7 @@ def test_an_append_that_overlaps_the_snapshot_adds_only_its_new_entries():
 def test_compaction_keeps_the_membership_that_is_in_force(upto):
     """Symptom: rollback of a membership whose predecessor was compacted (canonical/raft#354).
 
-    Covers raft-bug-15, raft-bug-20, raft-bug-25.
+    Related bugs: openraft#1808; dragonboat, matrixorigin/matrixone#24966.
     """
     joint = THREE.enter_joint((A, B), ())
     log = Log(None, [*log_of(1, 1, 1, 1, 1), entry(6, 1, membership=joint)])

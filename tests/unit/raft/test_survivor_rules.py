@@ -49,7 +49,7 @@ def leader_of_two():
 
 
 def test_the_leader_commits_nothing_alone_until_its_decision_is_stored():
-    """Covers raft-rule-81."""
+    """Compare Raft, 6."""
     core = leader_of_two()
     core.receive(B, PeerCommitment(2, 1, sha256(SECRET).digest(), 1), NOW)
     core.propose(b"move", NOW)
@@ -64,7 +64,7 @@ def test_the_leader_commits_nothing_alone_until_its_decision_is_stored():
 
 
 def test_a_handshake_with_a_later_process_discards_the_proof():
-    """Covers raft-rule-81."""
+    """Compare Raft, 6."""
     core = leader_of_two()
     core.receive(B, PeerCommitment(2, 1, sha256(SECRET).digest(), 1), NOW)
     core.on_member_restarted(B, 2)

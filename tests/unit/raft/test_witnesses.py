@@ -66,7 +66,7 @@ def test_a_witness_campaigns_after_all_members_that_can_host():
 
 
 def test_a_witness_campaigns_if_no_other_member_does():
-    """Covers raft-bug-53."""
+    """Related bug: NuRaft#436."""
     member = bench(C).oversleep(FAR).get(A, append(2, (1, 1), 2, 2), beat(2, promise=0.075))
     member.sent.clear()
     assert member.at(FAR + 0.2).take(PreVoteRequest, B)

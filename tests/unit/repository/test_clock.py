@@ -1,4 +1,4 @@
-"""All timers use one monotonic clock, never the wall clock (docs/contributing/known-raft-bugs.md, 92)."""
+"""All timers use one monotonic clock, never the wall clock."""
 
 from __future__ import annotations
 
@@ -46,10 +46,7 @@ def readings(source: str) -> set[tuple[str, str]]:
 
 
 def test_no_timer_uses_the_wall_clock():
-    """Symptom: timers fire wildly on an NTP step (NuRaft#611, PySyncObj#99, vesoft-inc/nebula#2723).
-
-    Covers raft-bug-92.
-    """
+    """Symptom: timers fire wildly on an NTP step (NuRaft#611, PySyncObj#99, vesoft-inc/nebula#2723)."""
     users = {
         path.relative_to(LIBRARY).as_posix()
         for path in LIBRARY.rglob("*.py")
@@ -64,7 +61,7 @@ def test_no_timer_uses_the_wall_clock():
 def test_the_clock_includes_time_spent_suspended():
     """A promise must expire while a laptop sleeps, but CLOCK_MONOTONIC stops during sleep.
 
-    Covers raft-bug-92.
+    Related bug: vesoft-inc/nebula#2723.
     """
     assert abs(system_clock() - time.clock_gettime(time.CLOCK_BOOTTIME)) < 1.0
 

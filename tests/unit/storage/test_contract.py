@@ -68,7 +68,7 @@ def test_one_write_truncates_and_then_appends(kept, samples):
 def test_an_index_overwritten_twice_holds_the_last_entry(kept, samples):
     """The ABA problem: index 3 is written in terms 1, 2 and 3, within and across batches.
 
-    See rows 67 and 68 of docs/contributing/known-raft-bugs.md.
+    Related bugs: ClickHouse/ClickHouse#102629; openraft cecb5de8.
     """
     kept.storage.write(samples.append(1, 3))
     there = Write(2, truncate_from=LogIndex(3), entries=samples.entries(3, 3, term=2))
@@ -160,7 +160,7 @@ def test_entries_covered_by_the_snapshot_cannot_be_truncated(kept, samples):
 
 
 def test_a_snapshot_from_another_member_replaces_a_log_that_differs(kept, samples):
-    """Saving the snapshot and discarding the log must be one transaction (known-raft-bugs.md, row 80)."""
+    """Saving the snapshot and discarding the log must be one transaction (openraft 674e78aa)."""
     kept.storage.write(samples.append(1, 10))
     kept.storage.save_snapshot(samples.meta(6, last_term=2), [b"theirs"], replaces_log=True)
     storage = kept.reopen()
@@ -193,9 +193,9 @@ def test_a_snapshot_far_ahead_resets_the_log(kept, samples):
 
 
 def test_a_local_snapshot_never_replaces_a_newer_one(kept, samples):
-    """A newer snapshot arrives while a local one is still being written (known-raft-bugs.md, row 84).
+    """A newer snapshot arrives while a local one is still being written (NuRaft#479).
 
-    Covers raft-rule-100.
+    Raft, figure 13.
     """
     storage = kept.storage
     storage.write(samples.append(1, 4))
@@ -207,7 +207,7 @@ def test_a_local_snapshot_never_replaces_a_newer_one(kept, samples):
 
 
 def test_a_snapshot_that_cannot_be_finished_changes_nothing(kept, samples):
-    """Covers raft-bug-80."""
+    """Related bug: openraft 674e78aa."""
     storage = kept.storage
     storage.write(samples.append(1, 4))
     storage.save_snapshot(samples.meta(2), [b"old"], replaces_log=False)
@@ -225,7 +225,7 @@ def test_a_snapshot_that_cannot_be_finished_changes_nothing(kept, samples):
 
 
 def test_writes_continue_while_a_snapshot_is_saved_in_chunks(kept, samples):
-    """Covers raft-rule-106."""
+    """Raft, 7."""
     storage = kept.storage
     storage.write(samples.append(1, 2))
     writer = storage.snapshot_writer()
@@ -239,7 +239,7 @@ def test_writes_continue_while_a_snapshot_is_saved_in_chunks(kept, samples):
 
 
 def test_beginning_a_snapshot_abandons_the_one_before(kept, samples):
-    """Covers raft-rule-100."""
+    """Raft, figure 13."""
     storage = kept.storage
     storage.write(samples.append(1, 2))
     first = storage.snapshot_writer()

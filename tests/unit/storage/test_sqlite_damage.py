@@ -210,7 +210,7 @@ def test_damage_to_any_page_is_detected_or_harmless(path, whole, way):
 def test_a_flipped_bit_is_detected_or_harmless(path, whole, seed):
     """Every bit is part of a checksummed value, part of SQLite's own structure, or unused.
 
-    Covers raft-bug-72.
+    Related bug: openraft#1795.
     """
     dice = random.Random(seed)
     content = path.read_bytes()

@@ -1,4 +1,4 @@
-"""Known attacks that use forged or advertised addresses (docs/contributing/security-tests.md)."""
+"""Known attacks that use forged or advertised addresses."""
 
 import pytest
 
@@ -39,6 +39,7 @@ def test_replayed_data_does_not_hijack_a_peer():
 
 
 def test_two_members_do_not_reply_to_each_others_garbage_in_a_loop():
+    """Related bug: CVE-2024-2169."""
     network = Network()
     alice, bob = pair(network)
     network.run(20)

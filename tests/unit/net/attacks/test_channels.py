@@ -1,4 +1,4 @@
-"""Known attacks on encrypted channels and their nonce counters (docs/contributing/security-tests.md)."""
+"""Known attacks on encrypted channels and their nonce counters."""
 
 import pytest
 
@@ -71,6 +71,7 @@ def sealed(monkeypatch):
 
 
 def test_no_nonce_is_reused_after_a_restart_a_fork_or_a_restored_backup(sealed):
+    """Related bug: yojimbo, GHSA-hqp3-fj6v-hrpc."""
     network = Network()
     alice, bob = pair(network)
     assert talk(network, alice, bob, 1)

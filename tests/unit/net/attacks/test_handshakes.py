@@ -1,4 +1,4 @@
-"""Known attacks on handshakes, with a test for each (docs/contributing/security-tests.md)."""
+"""Known attacks on handshakes, with a test for each."""
 
 import ast
 import hmac
@@ -113,7 +113,7 @@ def test_a_replayed_initiation_to_a_restarted_peer_gets_one_answer_and_no_channe
     ("delay_s", "later_s", "loss"), [*itertools.product((0.0001, 0.02, 0.15), (0.0, 0.001, 0.03), (0.0, 0.1))]
 )
 def test_simultaneous_initiations_establish_a_channel_without_delay(delay_s, later_s, loss):
-    """wireguard-go stalls for five seconds in this case, and other implementations stalled forever."""
+    """wireguard-go stalls for five seconds in this case, and tailscale-rs stalled forever (its issue 20)."""
     network = Network(1, delay_s=delay_s, loss=loss)
     alice, bob = network.player(1), network.player(2)
     meet(alice, bob)

@@ -1,4 +1,4 @@
-"""Known attacks by a malicious authenticated peer (docs/contributing/security-tests.md)."""
+"""Known attacks by a malicious authenticated peer."""
 
 import time
 import tracemalloc
@@ -38,6 +38,7 @@ class Bad:
 
 @pytest.mark.slow
 def test_a_member_cannot_create_unbounded_state_with_transfers_acks_or_pings():
+    """Related bug: quic-go, CVE-2023-49295 and CVE-2024-22189."""
     bad = Bad()
     header = CODEC.encode(notice(1))
     tracemalloc.start()

@@ -125,6 +125,7 @@ def test_relaying_is_limited_to_one_hop():
 
 
 def test_replays_through_a_relay_are_dropped():
+    """Related bug: Nebula, issue 1751."""
     network, alice, bob, carol = two_homes(fickle=True)
     talk(network, alice, bob, carol, seconds=3)
     held = []

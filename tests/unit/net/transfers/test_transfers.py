@@ -52,7 +52,7 @@ def test_a_batch_of_any_size_arrives(size):
 
 @pytest.mark.parametrize("size", [0, 1, 1055, 1056, 1057, 1088, 5000, 3_000_000])
 def test_a_snapshot_of_any_size_arrives_whole(size):
-    """Covers raft-rule-99."""
+    """Compare Raft, figure 13."""
     network = Network(1, loss=0.02, jitter_s=0.002)
     alice, bob = pair(network)
     snapshot(network, alice, bob, size, 20)

@@ -137,7 +137,7 @@ class AgainstWholeLog(RuleBasedStateMachine):
 def test_committed_entries_are_delivered_once_and_the_tail_size_is_exact():
     """The steps include both local snapshots and snapshots from a leader.
 
-    Covers raft-bug-84, raft-bug-108.
+    Related bugs: NuRaft#479; etcd-io/raft a370b6f.
     """
     run_state_machine_as_test(
         AgainstWholeLog, settings=settings(max_examples=examples(60), stateful_step_count=40)

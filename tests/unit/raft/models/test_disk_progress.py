@@ -122,6 +122,6 @@ class AgainstDisk(RuleBasedStateMachine):
 def test_the_durable_index_matches_the_contents_of_the_disk():
     """This holds even if entries are truncated and rewritten while writes are in flight.
 
-    Covers raft-bug-67, raft-bug-68, raft-bug-69.
+    Related bugs: ClickHouse/ClickHouse#102629; openraft cecb5de8; openraft's io_ordering.md.
     """
     run_state_machine_as_test(AgainstDisk, settings=settings(max_examples=examples(100), stateful_step_count=40))

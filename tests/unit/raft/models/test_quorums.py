@@ -40,7 +40,7 @@ def can_decide_apart(one: Membership, other: Membership) -> bool:
 def test_quorums_of_consecutive_memberships_intersect(old, new, shared):
     """Raft, 6: checks old against joint, joint against new, and each against itself.
 
-    Covers raft-bug-2.
+    Related bugs: etcd-io/etcd#11284, discussion #7625.
     """
     before = Membership(people(range(old)))
     during = before.enter_joint(people(range(old - shared, old - shared + new)), ())
@@ -52,7 +52,7 @@ def test_quorums_of_consecutive_memberships_intersect(old, new, shared):
 def test_old_and_new_quorums_can_be_disjoint_without_a_joint_membership():
     """Shows that the previous test can fail if the joint step is skipped (Raft, figure 10).
 
-    Covers raft-bug-29.
+    Related bug: Ongaro's 2015 post to raft-dev.
     """
     three, five = Membership(people(range(3))), Membership(people(range(5)))
     assert can_decide_apart(three, five)
@@ -76,7 +76,7 @@ voters = st.sets(st.integers(0, 9), min_size=1, max_size=5)
 def test_a_joint_quorum_value_is_reached_by_a_majority_of_both_voter_sets(old, new, values):
     """The quorum value, an index or a time, is the largest one that a majority of each voter set has reached.
 
-    Covers raft-bug-13.
+    Related bug: databendlabs/openraft#1802.
     """
     old_ids, new_ids = (frozenset(MemberId(bytes([n])) for n in numbers) for numbers in (old, new))
     during = Membership(old_ids).enter_joint(new_ids, ())

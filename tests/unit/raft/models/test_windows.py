@@ -130,6 +130,6 @@ class EveryMessage(RuleBasedStateMachine):
 def test_the_window_counts_exactly_the_appends_in_flight():
     """Sends, responses, losses and snapshots occur in random order.
 
-    Covers raft-bug-107, raft-bug-108.
+    Related bugs: PySyncObj#166, #167, zhebrak/raftos#25, ongardie/raft.tla#18; etcd-io/raft a370b6f.
     """
     run_state_machine_as_test(EveryMessage, settings=settings(max_examples=examples(100), stateful_step_count=40))

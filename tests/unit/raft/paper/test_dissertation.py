@@ -26,7 +26,7 @@ from tests.unit.raft.support.harness import FAR, TIMING, A, B, Bench, C, append,
 
 
 def test_the_target_leads_after_one_round_of_votes_and_the_old_leader_follows():
-    """Covers raft-rule-119."""
+    """Dissertation, 3.10."""
     table = cluster_of(A, B, C)
     old = table.with_host()
     table.run(0.1).said.clear()
@@ -43,7 +43,7 @@ def test_the_target_leads_after_one_round_of_votes_and_the_old_leader_follows():
 def test_the_transfer_target_is_caught_up_before_it_is_asked_to_campaign():
     """A target that is nearly caught up is close enough for the host to stop, but cannot campaign yet.
 
-    Covers raft-rule-118.
+    Dissertation, 3.10.
     """
     leader = Bench(A).lead()
     made = [leader.propose(str(n)) for n in range(10)]
@@ -60,7 +60,7 @@ def test_the_cluster_elects_a_leader_if_the_transfer_target_fails():
     """In the dissertation the old leader resumes. Here its host session has ended, so it allows an election
     instead.
 
-    Covers raft-rule-120.
+    Compare dissertation, 3.10.
     """
     table = cluster_of(A, B, C)
     old = table.with_host()
@@ -80,7 +80,7 @@ def test_a_read_waits_for_the_entries_committed_when_it_was_requested():
     """Steps 2 and 4: the read index is the commit index at the time of the request, regardless of the applied
     index.
 
-    Covers raft-rule-111.
+    Dissertation, 6.4.
     """
     leader = Bench(A).lead()
     leader.propose()
@@ -90,7 +90,7 @@ def test_a_read_waits_for_the_entries_committed_when_it_was_requested():
 
 
 def test_a_read_needs_no_entry_and_no_write():
-    """Covers raft-rule-113."""
+    """Raft, 8."""
     leader = Bench(A).lead()
     writes, last = len(leader.writes), leader.core.log.last_index
     for _ in range(10):
@@ -100,7 +100,7 @@ def test_a_read_needs_no_entry_and_no_write():
 
 
 def test_a_follower_does_not_serve_reads_by_itself():
-    """Covers raft-rule-114."""
+    """Dissertation, 6.4."""
     member = Bench(B).oversleep(FAR).get(A, beat(2, commit=1))
     assert member.core.read_index(member.now) is None
 
@@ -109,7 +109,7 @@ def test_a_heartbeat_round_extends_the_lease_by_less_than_the_election_timeout()
     """6.4.1: the lease ends at round start + election timeout / clock drift bound. Here the promise is that
     timeout.
 
-    Covers raft-rule-115.
+    Dissertation, 6.4.1.
     """
     leader = Bench(A).lead()
     for _ in range(3):
@@ -126,7 +126,7 @@ def test_a_heartbeat_round_extends_the_lease_by_less_than_the_election_timeout()
 
 
 def test_a_member_returning_from_a_partition_does_not_depose_the_leader():
-    """Covers raft-rule-124."""
+    """Dissertation, 9.6."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1)
@@ -140,7 +140,7 @@ def test_a_member_returning_from_a_partition_does_not_depose_the_leader():
 
 
 def test_a_candidate_requests_votes_only_after_winning_the_pre_vote():
-    """Covers raft-rule-121."""
+    """Dissertation, 9.6."""
     member = Bench(A).at(FAR).stand()
     assert not member.take(VoteRequest)
     member.get(B, PreVoteResponse(Term(1), Term(2), False))
@@ -151,13 +151,13 @@ def test_a_candidate_requests_votes_only_after_winning_the_pre_vote():
 
 @pytest.mark.parametrize(("later", "granted"), [(0.074, False), (0.0751, True)])
 def test_a_pre_vote_is_granted_only_without_recent_contact_from_a_leader(later, granted):
-    """Covers raft-rule-122."""
+    """Dissertation, 9.6."""
     member = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075)).oversleep(FAR + later)
     assert member.get(C, pre_vote(3)).last(PreVoteResponse).granted is granted
 
 
 def test_a_pre_vote_is_not_granted_to_a_shorter_log():
-    """Covers raft-rule-122."""
+    """Dissertation, 9.6."""
     member = Bench(B, log=log_of(1, 1, 1)).oversleep(FAR)
     assert not member.get(C, pre_vote(3, (2, 1))).last(PreVoteResponse).granted
 
@@ -166,10 +166,7 @@ def test_a_pre_vote_is_not_granted_to_a_shorter_log():
 
 
 def test_the_leader_replicates_in_parallel_with_its_own_write():
-    """Dissertation, 10.2.1.
-
-    Covers raft-rule-125.
-    """
+    """Dissertation, 10.2.1."""
     leader = Bench(A).lead()
     leader.disk_is_slow = True
     leader.sent.clear()
@@ -181,7 +178,7 @@ def test_the_leader_replicates_in_parallel_with_its_own_write():
 def test_proposals_are_pipelined_without_waiting_for_responses():
     """10.2.2, pipelining: nextIndex advances when entries are sent, not when they are acknowledged.
 
-    Covers raft-rule-128.
+    Dissertation, 10.2.2.
     """
     leader = Bench(A).lead()
     leader.sent.clear()
@@ -194,7 +191,7 @@ def test_proposals_are_pipelined_without_waiting_for_responses():
 def test_lost_appends_are_retransmitted_from_the_match_index():
     """10.2.2: pipelining is optimistic, so after a loss nextIndex falls back to the last acknowledged entry.
 
-    Covers raft-rule-129.
+    Dissertation, 10.2.2.
     """
     leader = Bench(A).lead()
     made = [leader.propose() for _ in range(5)]
@@ -209,7 +206,7 @@ def test_an_out_of_order_pipelined_append_is_not_lost():
     """10.2.2: the consistency check rejects the append. Here the follower also buffers it, to avoid a
     retransmission.
 
-    Covers raft-rule-129.
+    Dissertation, 10.2.2.
     """
     member = Bench(B).oversleep(FAR).get(A, append(2, (2, 2), 2), append(2, (1, 1), 2))
     assert member.core.log.last_index == 3 and member.last(AppendResponse).index == 3
@@ -218,7 +215,7 @@ def test_an_out_of_order_pipelined_append_is_not_lost():
 def test_simultaneous_proposals_are_sent_and_written_as_one_batch():
     """10.2.2, batching.
 
-    Covers raft-rule-127.
+    Dissertation, 10.2.2.
     """
     leader = Bench(A).lead()
     leader.sent.clear()
@@ -230,7 +227,7 @@ def test_simultaneous_proposals_are_sent_and_written_as_one_batch():
 
 
 def test_a_batch_is_bounded():
-    """Covers raft-rule-127."""
+    """Dissertation, 10.2.2."""
     leader = Bench(A).lead()
     leader.sent.clear()
     for _ in range(8):

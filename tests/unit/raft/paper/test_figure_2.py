@@ -1,4 +1,4 @@
-"""The rules in figure 2 of the Raft paper that no other test covers. See docs/contributing/raft-conformance.md."""
+"""The rules in figure 2 of the Raft paper that no other test covers."""
 
 from __future__ import annotations
 
@@ -25,10 +25,7 @@ from tests.unit.raft.support.harness import FAR, A, B, Bench, C, append, beat, l
 
 
 def test_the_first_entry_has_index_one_and_a_new_member_has_none():
-    """State: the first log index is 1. A new member has term 0, no vote and commit index 0.
-
-    Covers raft-rule-2.
-    """
+    """State: the first log index is 1. A new member has term 0, no vote and commit index 0."""
     core = Bench(B, log=[], term=0).core
     assert (core.term, core._state.voted_for, core.commit_index, core.applied_index, core.log.last_index) == (
         0,
@@ -41,10 +38,7 @@ def test_the_first_entry_has_index_one_and_a_new_member_has_none():
 
 
 def test_a_restart_keeps_term_vote_and_log_but_resets_the_commit_index():
-    """State: the persistent and the volatile state on all servers.
-
-    Covers raft-rule-3.
-    """
+    """State: the persistent and the volatile state on all servers."""
     core = Bench(B, log=log_of(1, 2, 2), term=5, voted_for=C).core
     assert (core.term, core._state.voted_for, core.log.last_index, core.commit_index, core.applied_index) == (
         5,
@@ -70,10 +64,7 @@ anything = st.one_of(
 @settings(deadline=None)
 @given(st.lists(st.tuples(anything, st.sampled_from((0.0, 0.01, 0.3))), max_size=30))
 def test_term_commit_index_and_applied_index_never_decrease(heard: list[tuple[Message, float]]):
-    """State: current term, commit index and last applied increase monotonically.
-
-    Covers raft-rule-4.
-    """
+    """State: current term, commit index and last applied increase monotonically."""
     member = Bench(B, log=log_of(1, 1, 1)).oversleep(FAR)
     seen = []
     for message, later in heard:
@@ -89,10 +80,7 @@ def test_term_commit_index_and_applied_index_never_decrease(heard: list[tuple[Me
 
 
 def test_a_new_term_clears_the_vote():
-    """State: votedFor is the candidate voted for in the current term, or null.
-
-    Covers raft-rule-5.
-    """
+    """State: votedFor is the candidate voted for in the current term, or null."""
     member = Bench(B, term=4, voted_for=A).oversleep(FAR).get(C, append(5, (1, 1)))
     assert (member.core.term, member.core._state.voted_for) == (5, None)
     stored = member.writes[-1].hard_state
@@ -100,10 +88,7 @@ def test_a_new_term_clears_the_vote():
 
 
 def test_a_new_leader_resets_next_and_match_index_of_every_follower():
-    """State on leaders, reinitialized after each election: nextIndex = last index + 1, matchIndex = 0.
-
-    Covers raft-rule-6.
-    """
+    """State on leaders, reinitialized after each election: nextIndex = last index + 1, matchIndex = 0."""
     leader = Bench(A, log=log_of(1, 1, 1)).win()
     leader.answer_appends(B)
     leader.at(leader.now + 1.0)
@@ -118,10 +103,7 @@ def test_a_new_leader_resets_next_and_match_index_of_every_follower():
 
 
 def test_an_append_carries_the_index_and_term_of_the_preceding_entry():
-    """AppendEntries, arguments: term, prevLogIndex, prevLogTerm, entries, leaderCommit.
-
-    Covers raft-rule-8.
-    """
+    """AppendEntries, arguments: term, prevLogIndex, prevLogTerm, entries, leaderCommit."""
     leader = Bench(A, log=log_of(1, 2, 2), term=2).win()
     sent = leader.last(AppendEntries, B)
     assert (sent.term, sent.prev_log_index, sent.prev_log_term, sent.commit_index) == (3, 3, 2, 0)
@@ -129,10 +111,7 @@ def test_an_append_carries_the_index_and_term_of_the_preceding_entry():
 
 
 def test_one_append_can_carry_several_entries():
-    """AppendEntries, arguments: entries may be more than one.
-
-    Covers raft-rule-9.
-    """
+    """AppendEntries, arguments: entries may be more than one."""
     leader = Bench(A).lead()
     leader.sent.clear()
     for _ in range(3):
@@ -142,10 +121,7 @@ def test_one_append_can_carry_several_entries():
 
 
 def test_a_successful_append_response_carries_the_term_and_match_index():
-    """AppendEntries, results. Here they also include the match index, to handle late or duplicated responses.
-
-    Covers raft-rule-11.
-    """
+    """AppendEntries, results. Here they also include the match index, to handle late or duplicated responses."""
     member = Bench(B, log=log_of(1, 1)).oversleep(FAR).get(A, append(3, (1, 1), 1, 3))
     assert member.last(AppendResponse) == AppendResponse(Term(3), True, LogIndex(3))
 
@@ -154,20 +130,14 @@ def test_a_successful_append_response_carries_the_term_and_match_index():
 
 
 def test_a_vote_request_of_an_older_term_is_refused_with_the_newer_term():
-    """RequestVote, receiver 1.
-
-    Covers raft-rule-18.
-    """
+    """RequestVote, receiver 1."""
     member = Bench(B, term=7).oversleep(FAR).get(A, vote(6))
     assert member.last(VoteResponse) == VoteResponse(Term(7), Term(6), False)
     assert member.core._state.voted_for is None
 
 
 def test_a_vote_request_carries_the_last_log_index_and_term():
-    """RequestVote, arguments.
-
-    Covers raft-rule-17.
-    """
+    """RequestVote, arguments."""
     member = Bench(A, log=log_of(1, 2, 2)).at(FAR).stand()
     member.get(B, PreVoteResponse(Term(2), Term(3), True))
     asked = member.last(VoteRequest, B)
@@ -178,10 +148,7 @@ def test_a_vote_request_carries_the_last_log_index_and_term():
 
 
 def test_committed_entries_are_applied_once_and_in_log_order():
-    """All servers: while commitIndex > lastApplied, apply the next.
-
-    Covers raft-rule-20.
-    """
+    """All servers: while commitIndex > lastApplied, apply the next."""
     member = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2, 2, 2))
     member.get(A, append(2, (4, 2), commit=2)).get(A, append(2, (4, 2), commit=4)).get(
         A, append(2, (4, 2), commit=4)
@@ -192,8 +159,6 @@ def test_committed_entries_are_applied_once_and_in_log_order():
 def test_granting_a_vote_resets_the_election_timer():
     """Followers: campaign only if no leader has made contact and no vote was granted during the election
     timeout.
-
-    Covers raft-rule-22.
     """
     member = Bench(B).oversleep(0.10)
     due = member.effects.deadline
@@ -203,10 +168,7 @@ def test_granting_a_vote_resets_the_election_timer():
 
 
 def test_denying_a_vote_does_not_reset_the_election_timer():
-    """Followers: only granting a vote resets the timer.
-
-    Covers raft-rule-22.
-    """
+    """Followers: only granting a vote resets the timer."""
     member = Bench(B, log=log_of(1, 2)).oversleep(0.10)
     due = member.effects.deadline
     member.get(A, vote(2, (1, 1)))
@@ -215,10 +177,7 @@ def test_denying_a_vote_does_not_reset_the_election_timer():
 
 
 def test_an_idle_leader_repeats_its_heartbeats():
-    """Leaders: send heartbeats during idle periods to prevent election timeouts.
-
-    Covers raft-rule-24.
-    """
+    """Leaders: send heartbeats during idle periods to prevent election timeouts."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.said.clear()
@@ -231,10 +190,7 @@ def test_an_idle_leader_repeats_its_heartbeats():
 
 
 def test_a_leader_sends_entries_starting_at_the_next_index():
-    """Leaders: if the last index >= nextIndex, send the entries from nextIndex.
-
-    Covers raft-rule-25.
-    """
+    """Leaders: if the last index >= nextIndex, send the entries from nextIndex."""
     leader = Bench(A, log=log_of(1, 1, 1, 1)).win()
     leader.sent.clear()
     leader.get(C, AppendResponse(leader.core.term, True, LogIndex(2)))
@@ -242,20 +198,14 @@ def test_a_leader_sends_entries_starting_at_the_next_index():
 
 
 def test_a_successful_append_advances_next_and_match_index():
-    """Leaders: if successful, update nextIndex and matchIndex.
-
-    Covers raft-rule-26.
-    """
+    """Leaders: if successful, update nextIndex and matchIndex."""
     leader = Bench(A).win().answer_appends(B)
     progress = leader.core._leader_role.replication.progress[B]
     assert (progress.match_index, progress.next_index) == (2, 3)
 
 
 def test_a_rejected_append_lowers_the_next_index_and_is_retried():
-    """Leaders: if it fails because of inconsistency, decrement nextIndex and retry.
-
-    Covers raft-rule-26.
-    """
+    """Leaders: if it fails because of inconsistency, decrement nextIndex and retry."""
     leader = Bench(A, log=log_of(1, 1, 1, 2, 2), term=2).win()
     at = leader.last(AppendEntries, C).prev_log_index
     leader.get(C, AppendResponse(leader.core.term, False, at, LogIndex(3), Term(1)))

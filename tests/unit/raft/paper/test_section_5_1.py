@@ -1,4 +1,4 @@
-"""Section 5.1 of the Raft paper: roles and terms. See docs/contributing/raft-conformance.md."""
+"""Section 5.1 of the Raft paper: roles and terms."""
 
 from __future__ import annotations
 
@@ -37,7 +37,6 @@ ROLES = {
 
 
 def test_normally_one_leads_and_all_others_follow():
-    """Covers raft-rule-28."""
     table = cluster_of(A, B, C, D, E)
     table.with_host()
     table.run(1.0)
@@ -47,10 +46,7 @@ def test_normally_one_leads_and_all_others_follow():
 
 
 def test_a_follower_only_responds_to_requests():
-    """This holds for as long as the follower is in contact with a leader.
-
-    Covers raft-rule-29.
-    """
+    """This holds for as long as the follower is in contact with a leader."""
     member = Bench(B).oversleep(FAR)
     for n in range(20):
         member.get(A, beat(2, n, promise=0.075))
@@ -60,17 +56,13 @@ def test_a_follower_only_responds_to_requests():
 
 
 def test_a_follower_rejects_proposals_and_knows_the_leader():
-    """The layer above the core uses this to redirect clients to the leader.
-
-    Covers raft-rule-30.
-    """
+    """The layer above the core uses this to redirect clients to the leader."""
     member = Bench(B).oversleep(FAR).get(A, beat(2))
     assert member.propose() is None and member.core.log.last_index == 1
     assert member.core.leader == A
 
 
 def test_terms_are_consecutive_and_each_begins_with_an_election():
-    """Covers raft-rule-31."""
     member = Bench(A)
     for _ in range(3):
         before = member.core.term
@@ -80,10 +72,7 @@ def test_terms_are_consecutive_and_each_begins_with_an_election():
 
 
 def test_a_split_vote_is_followed_quickly_by_an_election_in_the_next_term():
-    """A and B campaign at once and each gets one of the other two votes, so neither has three out of four.
-
-    Covers raft-rule-32.
-    """
+    """A and B campaign at once and each gets one of the other two votes, so neither has three out of four."""
     table = cluster_of(A, B, C, D)
     for one, other, choice in ((A, B, C), (B, A, D)):
         table[one].at(FAR).stand()
@@ -116,7 +105,7 @@ def test_a_split_vote_is_followed_quickly_by_an_election_in_the_next_term():
 def test_a_higher_term_turns_a_member_in_any_role_into_a_follower(role, message):
     """Every message carries a term. A member with a lower term adopts the higher one immediately and stores it.
 
-    Covers raft-rule-21, raft-rule-34.
+    Raft, figure 2.
     """
     member = ROLES[role]()
     assert member.core.role is role
@@ -128,10 +117,7 @@ def test_a_higher_term_turns_a_member_in_any_role_into_a_follower(role, message)
 
 @pytest.mark.parametrize("role", [role for role in ROLES if role is not Role.LEADER])
 def test_the_higher_term_of_a_vote_request_is_adopted_by_members_free_to_vote(role):
-    """A member with an active promise or lease ignores the term; see section 6 on disruptive servers.
-
-    Covers raft-rule-35.
-    """
+    """A member with an active promise or lease ignores the term; see section 6 on disruptive servers."""
     member = ROLES[role]().get(B, vote(9))
     assert (member.core.term, member.core.role) == (9, Role.FOLLOWER)
 
@@ -149,7 +135,6 @@ def test_the_higher_term_of_a_vote_request_is_adopted_by_members_free_to_vote(ro
     ids=lambda message: type(message).__name__,
 )
 def test_a_request_with_an_old_term_is_rejected_and_changes_nothing(message):
-    """Covers raft-rule-36."""
     member = Bench(B, term=5).oversleep(FAR)
     due = member.effects.deadline
     member.get(A, message)
@@ -163,7 +148,6 @@ def test_a_request_with_an_old_term_is_rejected_and_changes_nothing(message):
 
 
 def test_a_response_with_an_old_term_is_ignored():
-    """Covers raft-rule-37."""
     leader = Bench(A, term=6).win()
     assert leader.core.term == 7
     leader.get(B, AppendResponse(Term(6), True, leader.core.log.last_index))
@@ -172,10 +156,7 @@ def test_a_response_with_an_old_term_is_ignored():
 
 
 def test_unanswered_requests_are_retransmitted():
-    """This applies to pre-votes, votes and appends. Members that have responded are not asked again.
-
-    Covers raft-rule-38.
-    """
+    """This applies to pre-votes, votes and appends. Members that have responded are not asked again."""
     member = Bench(A).at(FAR).stand()
     asked = [to for to, m in member.at(member.now + 0.06).sent if isinstance(m, PreVoteRequest)]
     assert asked.count(B) >= 2 and asked.count(C) >= 2
@@ -192,10 +173,7 @@ def test_unanswered_requests_are_retransmitted():
 
 
 def test_requests_are_sent_to_all_members_in_parallel():
-    """No request waits for the response to another.
-
-    Covers raft-rule-38.
-    """
+    """No request waits for the response to another."""
     member = Bench(A).at(FAR)
     member.sent.clear()
     member.stand()

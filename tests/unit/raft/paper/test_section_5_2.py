@@ -29,10 +29,7 @@ def candidate(me=A) -> Bench:
 
 
 def test_a_follower_does_not_campaign_while_it_receives_heartbeats():
-    """The promise in each heartbeat response holds the follower back, rather than a separate timer.
-
-    Covers raft-rule-39.
-    """
+    """The promise in each heartbeat response holds the follower back, rather than a separate timer."""
     member = Bench(B).oversleep(FAR)
     for n in range(40):
         member.get(A, beat(2, n)).at(member.now + 0.07)
@@ -40,7 +37,6 @@ def test_a_follower_does_not_campaign_while_it_receives_heartbeats():
 
 
 def test_a_leader_sends_heartbeats_to_all_followers_at_regular_intervals():
-    """Covers raft-rule-40."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     table.run(0.1).said.clear()
@@ -55,7 +51,7 @@ def test_a_leader_sends_heartbeats_to_all_followers_at_regular_intervals():
 def test_a_late_heartbeat_does_not_delay_later_ones():
     """Intervals are measured from the scheduled time, not from the wake-up, so that delays do not accumulate.
 
-    Covers raft-rule-40, raft-bug-59.
+    Related bug: openraft 5e15946d.
     """
     leader = Bench(A).lead()
     began = leader.now
@@ -65,10 +61,7 @@ def test_a_late_heartbeat_does_not_delay_later_ones():
 
 
 def test_votes_from_an_earlier_term_do_not_count():
-    """All votes of a majority must be for the same term.
-
-    Covers raft-rule-41.
-    """
+    """All votes of a majority must be for the same term."""
     member = candidate().at(FAR + 2.0)  # without responses, the member campaigns again for a later term
     while member.core.role is not Role.CANDIDATE:
         member.stand().get(C, PreVoteResponse(member.core.term, Term(member.core.term + 1), True))
@@ -80,7 +73,6 @@ def test_votes_from_an_earlier_term_do_not_count():
 
 
 def test_a_duplicated_vote_counts_once():
-    """Covers raft-rule-41."""
     five = log_of(1, membership=cluster_of(A, B, C, b"d", b"e")[A].core.log.membership)
     member = Bench(A, log=five).at(FAR).stand()
     for voter in (B, C):
@@ -91,10 +83,7 @@ def test_a_duplicated_vote_counts_once():
 
 
 def test_a_candidate_rejects_a_leader_of_an_older_term_with_its_own_term():
-    """The member remains a candidate.
-
-    Covers raft-rule-42.
-    """
+    """The member remains a candidate."""
     member = candidate()
     member.sent.clear()
     member.get(B, append(1, (1, 1)))
@@ -103,7 +92,7 @@ def test_a_candidate_rejects_a_leader_of_an_older_term_with_its_own_term():
 
 
 def test_a_candidate_whose_election_times_out_campaigns_again_in_a_new_term():
-    """Covers raft-rule-23, raft-rule-43."""
+    """Raft, figure 2."""
     member = candidate()
     member.sent.clear()
     while member.core.role is not Role.CANDIDATE or member.core.term == 2:
@@ -133,10 +122,7 @@ def first_stand_after_a_lost_round(dice) -> float:
 
 
 def test_the_wait_after_a_lost_election_is_randomized():
-    """Randomizing over one promise length keeps split votes from repeating forever.
-
-    Covers raft-rule-44.
-    """
+    """Randomizing over one promise length keeps split votes from repeating forever."""
     waits = [first_stand_after_a_lost_round(random.Random(seed).random) for seed in range(50)]
     assert len({round(wait, 6) for wait in waits}) == len(waits)
     assert 0.0 <= min(waits) < 0.2 * TIMING.promise_s and 0.8 * TIMING.promise_s < max(waits) <= TIMING.promise_s
@@ -145,8 +131,6 @@ def test_the_wait_after_a_lost_election_is_randomized():
 def test_one_follower_campaigns_first_and_wins_when_the_leader_fails():
     """Unlike in the paper, members campaign in rank order instead of at random, so that the first round
     succeeds.
-
-    Covers raft-rule-45.
     """
     table = cluster_of(A, B, C, b"d", b"e")
     first = table.with_host()

@@ -17,7 +17,6 @@ from tests.unit.raft.support.harness import FAR, A, B, Bench, C, D, E, append, e
 
 
 def test_a_command_is_appended_and_sent_to_each_follower_before_anything_else():
-    """Covers raft-rule-46."""
     leader = Bench(A).lead()
     leader.sent.clear()
     made = leader.propose("move")
@@ -30,7 +29,6 @@ def test_a_command_is_appended_and_sent_to_each_follower_before_anything_else():
 
 
 def test_the_leader_applies_an_entry_as_soon_as_it_is_committed():
-    """Covers raft-rule-47."""
     leader = Bench(A).lead()
     made = leader.propose("move")
     assert made not in leader.applied
@@ -39,10 +37,7 @@ def test_the_leader_applies_an_entry_as_soon_as_it_is_committed():
 
 
 def test_the_leader_retries_an_unresponsive_follower_indefinitely():
-    """Retries continue after the command has been applied. Here they back off, up to a maximum interval.
-
-    Covers raft-rule-48.
-    """
+    """Retries continue after the command has been applied. Here they back off, up to a maximum interval."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     silent = max(table.benches.keys() - {host.core.me})
@@ -58,7 +53,7 @@ def test_the_leader_retries_an_unresponsive_follower_indefinitely():
 def test_a_slow_and_an_unresponsive_follower_do_not_delay_commits():
     """A responsive majority is enough.
 
-    Covers raft-rule-57, raft-bug-16.
+    Related bug: openraft#1810.
     """
     leader = Bench(A, log=log_of(1, membership=Membership(frozenset((A, B, C, D, E))))).lead((B, C))
     for n in range(500):
@@ -70,10 +65,7 @@ def test_a_slow_and_an_unresponsive_follower_do_not_delay_commits():
 
 
 def test_later_messages_carry_the_commit_index():
-    """Appends and heartbeats carry it. If there is nothing else to send, a separate commit notice does.
-
-    Covers raft-rule-51.
-    """
+    """Appends and heartbeats carry it. If there is nothing else to send, a separate commit notice does."""
     leader = Bench(A).lead().answer_appends(B, C)
     leader.propose()
     leader.answer_appends(B, C)
@@ -87,10 +79,7 @@ def test_later_messages_carry_the_commit_index():
 
 
 def test_a_heartbeat_carries_no_commit_index_beyond_the_match_index():
-    """Unlike an append, a heartbeat has no log position, so the follower cannot check consistency.
-
-    Covers raft-rule-51.
-    """
+    """Unlike an append, a heartbeat has no log position, so the follower cannot check consistency."""
     leader = Bench(A).lead((B,))
     leader.propose()
     leader.answer_appends(B)
@@ -100,7 +89,6 @@ def test_a_heartbeat_carries_no_commit_index_beyond_the_match_index():
 
 
 def test_a_follower_applies_entries_once_it_learns_that_they_are_committed():
-    """Covers raft-rule-52."""
     member = Bench(B).oversleep(FAR).get(A, append(2, (1, 1), 2, 2))
     assert not member.applied
     member.get(A, append(2, (3, 2), commit=3))
@@ -108,10 +96,7 @@ def test_a_follower_applies_entries_once_it_learns_that_they_are_committed():
 
 
 def test_a_leader_creates_one_entry_for_an_index_and_never_drops_one():
-    """Leader append-only (figure 3) holds regardless of what followers send.
-
-    Covers raft-rule-53.
-    """
+    """Leader append-only (figure 3) holds regardless of what followers send."""
     leader = Bench(A, log=log_of(1, 1, 1)).win()
     before = leader.core.log.between(LogIndex(0), leader.core.log.last_index)
     for index in range(6):
@@ -126,10 +111,7 @@ def test_a_leader_creates_one_entry_for_an_index_and_never_drops_one():
 
 
 def test_a_new_leader_needs_no_special_steps_to_repair_follower_logs():
-    """Ordinary appends and their consistency check make the followers' logs converge on the leader's.
-
-    Covers raft-rule-55.
-    """
+    """Ordinary appends and their consistency check make the followers' logs converge on the leader's."""
     logs = {A: log_of(1, 1, 1, 3, 3), B: log_of(1, 1, 2, 2, 2, 2), C: log_of(1)}
     members = Membership(frozenset(logs))
     logs = {name: [entry(1, 1, membership=members), *log[1:]] for name, log in logs.items()}
@@ -160,10 +142,7 @@ def rivals(draws: list[tuple[int, int]]) -> Cluster:
 @settings(deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 2), st.integers(0, 3)), min_size=1, max_size=4))
 def test_logs_that_share_an_entry_share_all_earlier_entries(draws):
-    """Log matching (figure 3), after leaders were partitioned away with unreplicated entries.
-
-    Covers raft-rule-54, raft-rule-62.
-    """
+    """Log matching (figure 3), after leaders were partitioned away with unreplicated entries."""
     table = rivals(draws)
     logs = [table.entries(name) for name in (A, B, C)]
     for one in logs:
@@ -176,10 +155,7 @@ def test_logs_that_share_an_entry_share_all_earlier_entries(draws):
 
 
 def test_follower_logs_converge_on_the_leaders_after_any_crash():
-    """Entries that only the crashed leader held are overwritten, but its committed entries survive.
-
-    Covers raft-rule-55.
-    """
+    """Entries that only the crashed leader held are overwritten, but its committed entries survive."""
     table = rivals([(0, 3), (1, 2), (2, 3)])
     table.cut.clear()
     host = table.with_host()

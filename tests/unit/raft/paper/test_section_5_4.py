@@ -1,4 +1,4 @@
-"""Sections 5.4 to 5.6 of the Raft paper: safety, crashes and timing. See docs/contributing/raft-conformance.md."""
+"""Sections 5.4 to 5.6 of the Raft paper: safety, crashes and timing."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ FIVE = Membership(frozenset((A, B, C, D, E)))
 def test_a_member_that_lacks_a_committed_entry_loses_even_if_it_campaigns_first():
     """Every majority includes at least one member that has the entry, and that member denies its vote.
 
-    Covers raft-rule-58.
+    Raft, 5.4.1.
     """
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -62,10 +62,7 @@ def lead_term_4(logs) -> Bench:
 
 
 def test_an_entry_of_an_earlier_term_is_not_committed_by_counting_replicas():
-    """Figure 8 (c): A leads term 4 and copies its entry of term 2 to C: three of five hold it.
-
-    Covers raft-rule-60.
-    """
+    """Figure 8 (c): A leads term 4 and copies its entry of term 2 to C: three of five hold it."""
     leader = lead_term_4(figure_8())
     for follower in (B, C):
         leader.get(follower, AppendResponse(Term(4), True, LogIndex(2)))
@@ -73,10 +70,7 @@ def test_an_entry_of_an_earlier_term_is_not_committed_by_counting_replicas():
 
 
 def test_an_entry_of_an_earlier_term_on_a_majority_can_still_be_overwritten():
-    """Figure 8 (d): E wins term 5 with the votes of C and D, and replaces the entry everywhere.
-
-    Covers raft-rule-60.
-    """
+    """Figure 8 (d): E wins term 5 with the votes of C and D, and replaces the entry everywhere."""
     holder = Bench(C, log=[*figure_8()[C], entry(2, 2, "2")], term=4).oversleep(FAR)
     assert holder.get(E, vote(5, (2, 3))).last(VoteResponse).granted
     overwritten = AppendEntries(Term(5), LogIndex(1), Term(1), (entry(2, 3, "3"), entry(3, 5)), LogIndex(0))
@@ -85,10 +79,7 @@ def test_an_entry_of_an_earlier_term_on_a_majority_can_still_be_overwritten():
 
 
 def test_committing_an_entry_of_the_current_term_commits_earlier_entries():
-    """Figure 8 (e): E can no longer win, and both entries are committed.
-
-    Covers raft-rule-60.
-    """
+    """Figure 8 (e): E can no longer win, and both entries are committed."""
     leader = lead_term_4(figure_8())
     for follower in (B, C):
         leader.get(follower, AppendResponse(Term(4), True, LogIndex(3)))
@@ -101,7 +92,7 @@ def test_committing_an_entry_of_the_current_term_commits_earlier_entries():
 def test_entries_keep_their_original_term():
     """A new leader replicates old entries with their original term numbers.
 
-    Covers raft-rule-49, raft-rule-61.
+    Raft, 5.3; Raft, 5.4.2.
     """
     leader = Bench(A, log=log_of(1, 2, 2), term=3).win()
     leader.get(C, AppendResponse(Term(4), True, LogIndex(1)))
@@ -114,7 +105,7 @@ def test_entries_keep_their_original_term():
 def test_a_follower_that_crashed_before_responding_accepts_the_same_append_again():
     """Raft requests are idempotent.
 
-    Covers raft-rule-64.
+    Raft, 5.5.
     """
     message = append(2, (1, 1), 2, 2)
     member = Bench(B, disk_is_slow=True).oversleep(FAR).get(A, message)
@@ -125,7 +116,7 @@ def test_a_follower_that_crashed_before_responding_accepts_the_same_append_again
 
 
 def test_a_repeated_vote_request_gets_the_same_vote_even_after_a_crash():
-    """Covers raft-rule-64."""
+    """Raft, 5.5."""
     member = Bench(B).oversleep(FAR).get(A, vote(5))
     again = Bench(B, term=5, voted_for=A).oversleep(FAR)
     assert (
@@ -139,7 +130,7 @@ def test_a_repeated_vote_request_gets_the_same_vote_even_after_a_crash():
 def test_a_member_that_restarts_after_a_crash_catches_up(who):
     """Requests to a crashed member are retried until they succeed. The crashed member may be the host.
 
-    Covers raft-rule-63.
+    Raft, 5.5.
     """
     table = cluster_of(A, B, C)
     table.with_host()
@@ -156,7 +147,7 @@ def test_a_member_that_restarts_after_a_crash_catches_up(who):
 
 
 def test_committed_entries_survive_a_crash_of_all_members():
-    """Covers raft-rule-65, raft-bug-63."""
+    """Raft, 5.5. Related bugs: bakwc/PySyncObj#201, #202."""
     table = cluster_of(A, B, C)
     host = table.with_host()
     host.propose("kept")
@@ -174,7 +165,7 @@ def test_committed_entries_survive_a_crash_of_all_members():
 def test_extremely_late_responses_do_not_break_safety():
     """Safety does not depend on timing: after ten minutes, a response is either still valid or ignored.
 
-    Covers raft-rule-66.
+    Raft, 5.6.
     """
     leader = Bench(A).lead()
     leader.propose()
@@ -191,7 +182,7 @@ def test_extremely_late_responses_do_not_break_safety():
 def test_a_heartbeat_interval_that_does_not_fit_into_the_lease_is_rejected():
     """broadcastTime << electionTimeout: heartbeats must renew the lease before it ends.
 
-    Covers raft-rule-68.
+    Raft, 5.6.
     """
     with pytest.raises(BadSettings, match=r"heartbeat_s must be less than the lease .*, got 0\.06$"):
         Timing(heartbeat_s=0.060, promise_s=0.075)
@@ -200,7 +191,7 @@ def test_a_heartbeat_interval_that_does_not_fit_into_the_lease_is_rejected():
 def test_promises_grow_with_the_measured_round_trip():
     """Maintains broadcastTime << electionTimeout as latency grows, by measuring instead of relying on settings.
 
-    Covers raft-rule-69.
+    Compare Raft, 5.6.
     """
     leader = Bench(A).lead()
     short = leader.core._leader_role.promise_s(leader.now)
@@ -215,7 +206,7 @@ def test_promises_grow_with_the_measured_round_trip():
 
 
 def test_the_requested_promise_grows_but_never_exceeds_the_cluster_maximum():
-    """Covers raft-rule-69."""
+    """Compare Raft, 5.6."""
     timing = replace(TIMING, promise_max_s=0.2)
     leader = Bench(A, timing=timing).lead()
     leader.core._leader_role.replication.progress[B].heartbeat_round_trip.add(5.0)

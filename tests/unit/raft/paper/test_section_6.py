@@ -1,4 +1,4 @@
-"""Membership changes by joint consensus (Raft, 6; dissertation, 4). See docs/contributing/raft-conformance.md."""
+"""Membership changes by joint consensus (Raft, 6; dissertation, 4)."""
 
 from __future__ import annotations
 
@@ -60,14 +60,12 @@ def change(table: Cluster, *voters) -> None:
 
 
 def test_entries_go_to_all_members_of_both_memberships():
-    """Covers raft-rule-73."""
     leader = Bench(A, log=joint_log()).win((B, D))
     assert {to for to, m in leader.sent if isinstance(m, AppendEntries)} == {B, C, D, E}
 
 
 @pytest.mark.parametrize("me", [B, E])
 def test_a_voter_of_either_membership_may_lead(me):
-    """Covers raft-rule-74."""
     member = Bench(me, log=joint_log()).at(FAR).stand()
     for voter in (A, C, D) if me == B else (A, B, D):
         member.get(voter, PreVoteResponse(Term(1), Term(2), True))
@@ -78,10 +76,7 @@ def test_a_voter_of_either_membership_may_lead(me):
 
 @pytest.mark.parametrize("voters", [(B, C), (D, E)])
 def test_a_joint_election_needs_a_majority_of_both_voter_sets(voters):
-    """A and all voters of one set are a majority of that set, but not of the other.
-
-    Covers raft-rule-75.
-    """
+    """A and all voters of one set are a majority of that set, but not of the other."""
     member = Bench(A, log=joint_log()).at(FAR).stand()
     for voter in voters:
         member.get(voter, PreVoteResponse(Term(1), Term(2), True))
@@ -98,7 +93,7 @@ def test_a_joint_election_needs_a_majority_of_both_voter_sets(voters):
 
 @pytest.mark.parametrize("holders", [(B, C), (D, E)])
 def test_a_joint_commit_needs_a_majority_of_both_voter_sets(holders):
-    """Covers raft-rule-75, raft-bug-11."""
+    """Related bug: openraft 6c0ccaf3."""
     leader = Bench(A, log=joint_log()).win((B, D))
     last = leader.core.log.last_index
     for holder in holders:
@@ -109,7 +104,6 @@ def test_a_joint_commit_needs_a_majority_of_both_voter_sets(holders):
 
 
 def test_a_change_appends_one_entry_that_holds_both_voter_sets():
-    """Covers raft-rule-72."""
     leader = Bench(A).lead()
     made = leader.core.change_membership((A, B), (C,), b"why", leader.now)
     assert made is not None and made.command == b"why"
@@ -118,10 +112,7 @@ def test_a_change_appends_one_entry_that_holds_both_voter_sets():
 
 
 def test_the_new_membership_alone_commits_the_entry_that_ends_the_change():
-    """The entry is committed under the new membership, so the outgoing voters no longer count.
-
-    Covers raft-rule-78.
-    """
+    """The entry is committed under the new membership, so the outgoing voters no longer count."""
     leader = Bench(A, log=joint_log()).win((B, D))
     last = leader.core.log.last_index
     for holder in (B, D):
@@ -135,10 +126,7 @@ def test_the_new_membership_alone_commits_the_entry_that_ends_the_change():
 
 
 def test_a_new_leader_completes_a_membership_change_in_progress():
-    """A leader elected under a joint membership completes the change without any request from a client.
-
-    Covers raft-rule-79.
-    """
+    """A leader elected under a joint membership completes the change without any request from a client."""
     table = Cluster(*(Bench(name, log=joint_log()) for name in (A, B, C, D, E)))
     host = table.with_host()
     table.until(lambda: host.core.commit_index >= host.core.log.membership_index > 2)
@@ -146,7 +134,6 @@ def test_a_new_leader_completes_a_membership_change_in_progress():
 
 
 def test_removed_members_can_shut_down_once_the_change_is_committed():
-    """Covers raft-rule-78."""
     table = Cluster(*(Bench(name, log=joint_log()) for name in (A, B, C, D, E)))
     host = table.with_host()
     table.until(lambda: host.core.commit_index >= host.core.log.membership_index > 2)
@@ -162,8 +149,6 @@ def test_removed_members_can_shut_down_once_the_change_is_committed():
 def test_truncating_a_membership_entry_restores_the_previous_membership():
     """Dissertation, 4.1: the latest membership in the log is in effect, so a truncation falls back to the previous
     one.
-
-    Covers raft-rule-71.
     """
     member = Bench(C, log=joint_log()).oversleep(FAR)
     assert member.core.log.membership == JOINT
@@ -177,7 +162,7 @@ def test_truncating_a_membership_entry_restores_the_previous_membership():
 def test_a_member_accepts_appends_from_a_leader_outside_its_membership():
     """A joiner learns the membership from its log, so it must accept entries before it knows the leader.
 
-    Covers raft-rule-83.
+    Dissertation, 4.1.
     """
     newcomer = Bench(D, log=[], term=0).oversleep(FAR)
     message = AppendEntries(Term(2), LogIndex(0), Term(0), tuple(log_of(1)), LogIndex(0))
@@ -190,7 +175,7 @@ def test_a_member_accepts_appends_from_a_leader_outside_its_membership():
 def test_a_member_votes_for_a_candidate_outside_its_membership():
     """The voter may have seen less of a change than the candidate. Refusing could make every election fail.
 
-    Covers raft-rule-83.
+    Dissertation, 4.1.
     """
     member = Bench(B).oversleep(FAR)
     assert member.get(F, pre_vote(2)).last(PreVoteResponse).granted
@@ -201,7 +186,7 @@ def test_a_member_votes_for_a_candidate_outside_its_membership():
 
 
 def test_a_joiner_first_catches_up_as_a_learner():
-    """Covers raft-rule-84."""
+    """Dissertation, 4.2.1."""
     learner = Membership(frozenset((A, B)), learners=frozenset((D,)))
     table = Cluster(*(Bench(name, log=log_of(1, membership=learner)) for name in (A, B)))
     host = table.with_host()
@@ -217,7 +202,7 @@ def test_a_joiner_first_catches_up_as_a_learner():
 def test_a_joiner_with_an_empty_log_needs_only_one_rejection_to_start_catching_up():
     """nextIndex skips back over all missing entries at once, instead of one at a time.
 
-    Covers raft-rule-87.
+    Dissertation, 4.2.1.
     """
     learner = Membership(frozenset((A, B)), learners=frozenset((D,)))
     leader = Bench(A, log=log_of(*[1] * 500, membership=learner)).win((B,))
@@ -229,7 +214,7 @@ def test_a_joiner_with_an_empty_log_needs_only_one_rejection_to_start_catching_u
 def test_an_unresponsive_joiner_does_not_block_membership_changes():
     """The joiner remains a learner, and the next change can start.
 
-    Covers raft-rule-86.
+    Dissertation, 4.2.1.
     """
     learner = Membership(OLD, learners=frozenset((D,)))
     leader = Bench(A, log=log_of(1, membership=learner)).lead().keep_lease(2.0, B, C)
@@ -244,7 +229,7 @@ def test_an_unresponsive_joiner_does_not_block_membership_changes():
 def test_a_departing_leader_hands_over_and_its_successor_removes_it():
     """Unlike in the paper, a leader does not remove itself.
 
-    Covers raft-rule-88.
+    Compare dissertation, 4.2.2.
     """
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -262,7 +247,7 @@ def test_a_member_unaware_of_its_removal_does_not_disrupt_the_cluster():
     """The removed member keeps campaigning, but members with an active promise neither vote for it nor adopt its
     term.
 
-    Covers raft-rule-89.
+    Dissertation, 4.2.3.
     """
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -280,10 +265,7 @@ def test_a_member_unaware_of_its_removal_does_not_disrupt_the_cluster():
 
 
 def test_a_vote_request_during_a_promise_changes_no_term_and_gets_no_vote():
-    """Raft, 6: a vote request within the minimum election timeout of contact with a leader is disregarded.
-
-    Covers raft-rule-89.
-    """
+    """Raft, 6: a vote request within the minimum election timeout of contact with a leader is disregarded."""
     member = Bench(B).oversleep(FAR).get(A, beat(2, promise=0.075)).oversleep(FAR + 0.07)
     member.get(F, vote(99))
     assert (member.core.term, member.core._state.voted_for) == (2, None)
@@ -295,8 +277,6 @@ def test_a_vote_request_during_a_promise_changes_no_term_and_gets_no_vote():
 def test_a_membership_change_completes_no_matter_when_its_leader_crashes(crashes):
     """Dissertation, 4.2.4: while majorities of both voter sets are alive, some voter can be elected and
     continue.
-
-    Covers raft-rule-91.
     """
     names = (A, B, C, D, E)
     everybody = Membership(OLD, learners=frozenset((D, E)))

@@ -35,7 +35,7 @@ SMALL = replace(TIMING, snapshot_entries=10, kept_entries=0)
 def test_every_member_snapshots_its_committed_entries_independently():
     """Followers take snapshots too, and a snapshot never includes uncommitted entries.
 
-    Covers raft-rule-93.
+    Raft, 7.
     """
     member = Bench(B, timing=SMALL).oversleep(FAR).get(A, append(2, (1, 1), *[2] * 20, commit=11))
     assert member.snapshots_taken == 1
@@ -44,7 +44,7 @@ def test_every_member_snapshots_its_committed_entries_independently():
 
 @pytest.mark.parametrize("bound", ["entries", "bytes"])
 def test_a_snapshot_is_due_when_the_log_reaches_the_size_limit(bound):
-    """Covers raft-rule-105."""
+    """Raft, 7."""
     timing = SMALL if bound == "entries" else replace(SMALL, snapshot_entries=1000, snapshot_bytes=2000)
     big = "x" * (1 if bound == "entries" else 300)
     leader = Bench(A, timing=timing).lead((B,))
@@ -59,7 +59,7 @@ def test_a_snapshot_is_due_when_the_log_reaches_the_size_limit(bound):
 def test_a_snapshot_takes_the_place_of_its_last_entry_in_the_consistency_check():
     """The next append is checked against the snapshot's last index and term.
 
-    Covers raft-rule-94.
+    Raft, 7.
     """
     member = Bench(B, log=[], term=3, snapshot=meta(10, 3)).oversleep(FAR)
     assert member.core.log.is_up_to_date(LogIndex(10), Term(3)) and not member.core.log.is_up_to_date(
@@ -70,7 +70,7 @@ def test_a_snapshot_takes_the_place_of_its_last_entry_in_the_consistency_check()
 
 
 def test_nothing_is_deleted_before_the_snapshot_that_covers_it_is_durable():
-    """Covers raft-rule-96."""
+    """Raft, 7."""
     leader = Bench(A, timing=SMALL).lead((B,))
     for _ in range(12):
         leader.propose()
@@ -86,7 +86,7 @@ def test_nothing_is_deleted_before_the_snapshot_that_covers_it_is_durable():
 def test_a_snapshot_of_a_log_prefix_keeps_the_following_entries():
     """Such a snapshot arrives by retransmission or by mistake. The entries after it are still valid.
 
-    Covers raft-rule-101.
+    Raft, figure 13.
     """
     member = Bench(B, log=log_of(*[1] * 9)).oversleep(FAR)
     member.get(A, InstallSnapshot(Term(2), LogIndex(5), Term(1), THREE, LogIndex(1), 0))
@@ -96,10 +96,7 @@ def test_a_snapshot_of_a_log_prefix_keeps_the_following_entries():
 
 
 def test_installing_a_snapshot_replaces_the_state_and_the_membership():
-    """Figure 13, receiver 8: the state machine is reset, and the cluster's membership with it.
-
-    Covers raft-rule-103.
-    """
+    """Figure 13, receiver 8: the state machine is reset, and the cluster's membership with it."""
     four = Membership(frozenset((A, B, C, D)))
     member = Bench(B, log=log_of(1, 1, 2)).oversleep(FAR)
     member.get(A, InstallSnapshot(Term(4), LogIndex(50), Term(3), four, LogIndex(30), 0))
@@ -114,7 +111,7 @@ def test_installing_a_snapshot_replaces_the_state_and_the_membership():
 def test_heartbeats_continue_during_a_snapshot_transfer():
     """In the paper, each chunk resets the election timer. Here, heartbeats run alongside the transfer instead.
 
-    Covers raft-rule-104.
+    Compare Raft, 7.
     """
     member = Bench(B).oversleep(FAR).get(A, InstallSnapshot(Term(2), LogIndex(50), Term(2), THREE, LogIndex(1), 0))
     member.get(A, beat(2, 7))
@@ -123,7 +120,7 @@ def test_heartbeats_continue_during_a_snapshot_transfer():
 
 
 def test_a_follower_far_behind_catches_up_by_snapshot_and_log():
-    """Covers raft-rule-97."""
+    """Raft, 7."""
     table = Cluster(*(Bench(name, timing=SMALL) for name in (A, B, C)))
     table.with_host()
     table.run(0.1).crash(C)
@@ -143,7 +140,7 @@ def test_a_follower_far_behind_catches_up_by_snapshot_and_log():
 def test_followers_know_the_current_leader():
     """This lets a follower redirect clients to the leader.
 
-    Covers raft-rule-107.
+    Raft, 8.
     """
     table = cluster_of(A, B, C)
     host = table.with_host()
@@ -154,7 +151,7 @@ def test_followers_know_the_current_leader():
 def test_a_new_leader_learns_what_is_committed_by_its_no_op():
     """A new leader has all committed entries (leader completeness), but does not yet know which ones they are.
 
-    Covers raft-rule-110.
+    Dissertation, 6.4.
     """
     leader = Bench(A, log=[*log_of(1), entry(2, 1, "accepted by the last leader")]).win()
     assert leader.core.read_index(leader.now) is None and not leader.applied
@@ -166,7 +163,7 @@ def test_a_new_leader_learns_what_is_committed_by_its_no_op():
 def test_a_deposed_leader_serves_no_reads():
     """The old leader does not know of the new one yet, but its lease expired before that election was possible.
 
-    Covers raft-rule-112.
+    Compare dissertation, 6.4.
     """
     table = cluster_of(A, B, C)
     old = table.with_host()

@@ -1,4 +1,4 @@
-"""Socket errors and edge cases that have broken other receive loops (docs/contributing/security-tests.md)."""
+"""Socket errors and edge cases that have broken other receive loops."""
 
 import errno
 from contextlib import suppress
@@ -24,6 +24,7 @@ class WindowsError(OSError):
 
 @pytest.mark.parametrize("number", [10054, 10052, 10040, errno.ECONNREFUSED, errno.EMSGSIZE, errno.ENETDOWN])
 def test_windows_receive_errors_do_not_end_the_loop(number):
+    """Related bug: CPython, issue 127057."""
     transport, sender = UdpTransport("127.0.0.1"), UdpTransport("127.0.0.1")
     genuine = transport._recvfrom
     errors = [WindowsError(number, "an earlier datagram was undeliverable") for _ in range(40)]
@@ -88,6 +89,7 @@ class Machine:
 
 
 async def test_empty_datagrams_do_not_starve_the_loop():
+    """Related bug: CVE-2026-11352."""
     spring = Spring()
     with trio.fail_after(DEADLINE_S):
         async with failover.open_member(Machine(), found=True, transport=spring) as member:
