@@ -10,6 +10,7 @@ from typing import Any
 from mkdocs.structure.files import File, Files
 
 ROOT = Path(__file__).parents[2]
+INDEX = "docs/README.md"
 TOP = {"README.md": "start.md", "CONTRIBUTING.md": "contributing.md", "CHANGELOG.md": "changelog.md"}
 """Maps top-level files to their names on the site, where the name README.md belongs to the index of docs/."""
 OUTSIDE = TOP | {name: name for name in ("LICENSE", "failover/rooms/guests/web/failover.d.ts")}
@@ -25,23 +26,33 @@ def site_path(link: str, page: str) -> str:
     return OUTSIDE.get(target, target.removeprefix("docs/"))
 
 
+def linked_pages(text: str, page: str) -> list[tuple[str, str]]:
+    """Return the title and the site path of each page to which a part of `page` links."""
+    links = re.findall(r"\[([^\]]+)\]\(([^)#:]+\.md)\)", text)
+    return [(title.replace("`", ""), site_path(link, page)) for title, link in links]
+
+
 def on_config(config: Any) -> Any:
-    """Build the navigation from docs/README.md, with one section per heading and each page listed once."""
-    index = (ROOT / "docs" / "README.md").read_text(encoding="utf-8")
-    start = ["README.md", TOP["README.md"], "is-this-for-my-game.md", "glossary.md", TOP["CHANGELOG.md"]]
-    seen = set(start)
-    config.nav = [{"Start": [{"Overview": page} if page == TOP["README.md"] else page for page in start]}]
-    for section in index.split("\n## ")[1:]:
-        pages = []
-        for title, link in re.findall(r"\[([^\]]+)\]\(([^)#]+\.md)\)", section):
-            page = site_path(link, "docs/README.md")
-            if page not in seen:
-                pages.append({title.replace("`", ""): page})
-            seen.add(page)
-        config.nav.append({section.partition("\n")[0]: pages})
-    for title, folder in (("API reference", "docs/reference/api"), ("Test guide", "docs/contributing")):
-        pages = sorted(site_path(path.name, f"{folder}/") for path in (ROOT / folder).glob("*.md"))
-        config.nav.append({title: [page for page in pages if page not in seen]})
+    """Build the navigation from docs/README.md. Each link in its last section stands for a whole folder."""
+    _, *sections, folders = (ROOT / INDEX).read_text(encoding="utf-8").split("\n## ")
+    config.nav = [{"Overview": TOP["README.md"]}, "README.md"]
+    listed = {TOP["README.md"], "README.md"}
+    for section in sections:
+        pages = linked_pages(section, INDEX)
+        config.nav.append({section.partition("\n")[0]: [{title: page} for title, page in pages]})
+        listed.update(page for _, page in pages)
+
+    indexes = linked_pages(folders, INDEX)
+    listed.update(index for _, index in indexes)
+    groups = []
+    for title, index in indexes:
+        group = [index]
+        for _, page in linked_pages((ROOT / "docs" / index).read_text(encoding="utf-8"), f"docs/{index}"):
+            if page not in listed:
+                group.append(page)
+                listed.add(page)
+        groups.append({title: group})
+    config.nav.append({folders.partition("\n")[0]: groups})
     return config
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import re
 from functools import cache
 from itertools import permutations, product
 
@@ -12,7 +11,7 @@ import pytest
 from failover.rooms import MoveRejected, MovesDiscarded, Split
 from tests.simulation.support.evenings.evening import Evening
 from tests.simulation.support.evenings.people import NAMES
-from tests.support.paths import ROOT
+from tests.support import readme
 from tests.unit.rooms.support.examples import load_rules
 
 BETWEEN_LOSSES_S = 5.0
@@ -29,8 +28,7 @@ IN_CI = (
 def rules_of(name):
     if name == "bumpers":
         return load_rules("bumpers").Bumpers
-    source = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)[1]
-    program = ast.parse(source)
+    program = ast.parse(readme.GUESS)
     program.body = [each for each in program.body if isinstance(each, ast.Import | ast.ImportFrom | ast.ClassDef)]
     namespace = {"__name__": __name__}
     exec(compile(program, "README.md", "exec", dont_inherit=True), namespace)

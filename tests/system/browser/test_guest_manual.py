@@ -10,6 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests.support import readme
 from tests.support.paths import ROOT
 from tests.system.browser.support.phones import Phone
 
@@ -24,7 +25,6 @@ def samples(page):
 
 
 FOR_GUESS, FOR_BIDS, SCREEN, SCRIPT = samples("docs/rooms/phones.md")
-GUESS, _ = samples("README.md")
 BIDS, _, PLAY, _ = samples("docs/rooms/tutorial.md")
 
 
@@ -71,9 +71,9 @@ def find_secret(phone, field, button, output):
 
 
 def test_the_readme_game_needs_only_guests_and_actions(run, phone):
-    _, url = run(with_lines(GUESS, FOR_GUESS))
+    _, url = run(with_lines(readme.GUESS, FOR_GUESS))
     phone.join(url, "Ben")
-    assert find_secret(phone, "Number (1 to 100)", "Guess", "#reply") == "Correct! Winners so far: Ben"
+    assert find_secret(phone, "Number (1 to 100)", "Guess", "#log ul") == "Correct! Winners so far: Ben"
     phone.browser.until_text("#view", "Ben")
     assert "secret" not in phone.browser.text("body").lower() and phone.layout_flaws() == []
 
@@ -109,7 +109,7 @@ def test_an_own_page_plays_the_readme_game(run, phone, tmp_path):
     (tmp_path / "page").mkdir()
     (tmp_path / "page" / "index.html").write_text(INDEX)
     (tmp_path / "page" / "page.js").write_text(SCRIPT)
-    _, url = run(with_lines(GUESS, 'guests, guest_page = True, "page"\n'))
+    _, url = run(with_lines(readme.GUESS, 'guests, guest_page = True, "page"\n'))
     phone.browser.open(url)
     phone.fill("Your name", "Ben")
     phone.tap("Send")

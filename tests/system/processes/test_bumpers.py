@@ -2,13 +2,12 @@
 
 import json
 import os
-import re
 import shutil
 from pathlib import Path
 
 import pytest
 
-from tests.support.paths import ROOT
+from tests.support import readme
 from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
@@ -98,21 +97,21 @@ def test_the_socket_version_keeps_its_cars_when_the_host_is_killed_and_offers_ch
     returned.sees_motion()
 
 
-def test_the_readme_rules_play_on_when_the_host_of_two_is_killed(start, observer, tmp_path):
-    folder = shutil.copytree(EXAMPLES / "bumpers", tmp_path / "bumpers")
-    _, rules = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    (folder / "rules.py").write_text(rules, encoding="utf-8")
-    players = {"Ada": start(folder / "window.py", "Ada")}
-    players["Ben"] = start(folder / "window.py", "Ben", players["Ada"].shown("status").split()[1])
-    for player in players.values():
-        player.keys("Return")
+@pytest.mark.parametrize("program", [readme.OWN_SERVER, readme.PORTED_LOOP], ids=["server", "loop"])
+def test_a_readme_program_plays_on_when_the_host_of_two_is_killed(start, observer, tmp_path, program):
+    script = shutil.copytree(EXAMPLES / "bumpers", tmp_path / "bumpers") / "game.py"
+    (port,) = free_ports(1)
+    script.write_text(program.replace("5555", str(port)), encoding="utf-8")
+    players = {"Ada": start(script, "Ada")}
+    players["Ben"] = start(script, "Ben", players["Ada"].shown("status").split()[1])
     players["Ben"].drive(players["Ada"])
 
     host = observer.wait_for_pair([each.process.pid for each in players.values()])
     players.pop(host.name).process.kill()
     (survivor,) = players.values()
-    survivor.wait("status", lambda text: text.endswith(f"Host: {survivor.name}"))
-    survivor.sees_motion()
+    survivor.drive(survivor)
+    assert set(survivor.shown("cars")) == {"Ada", "Ben"}
+    assert survivor.close() == 0
 
 
 def test_the_balls_keep_flying_when_the_host_is_killed_and_wait_after_a_resume(start, observer):

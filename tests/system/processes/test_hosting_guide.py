@@ -16,7 +16,10 @@ from tests.system.support.ports import free_ports
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 PAGE = (ROOT / "docs" / "low-level" / "host-events.md").read_text(encoding="utf-8")
-GOLD, STORY_MAIN, STORY_SERVER, RECIPE = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
+MACHINES_PAGE = (ROOT / "docs" / "low-level" / "built-in-state-machines.md").read_text(encoding="utf-8")
+SAMPLE = re.compile(r"```python\n(.*?)```", re.DOTALL)
+GOLD, STORY_SERVER = SAMPLE.findall(PAGE)
+RECIPE = SAMPLE.findall(MACHINES_PAGE)[-1]
 STORY = ROOT / "docs" / "examples" / "story"
 PROGRAMS = Path(__file__).parent / "programs"
 NAMES = ("Ada", "Ben")
@@ -54,7 +57,6 @@ def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_i
 
 def test_the_page_quotes_the_story_example():
     source = (STORY / "hosted.py").read_text(encoding="utf-8")
-    assert STORY_MAIN in source
     assert STORY_SERVER in source
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 from tests.system.processes.support.example_runner import Terminals
@@ -42,7 +43,7 @@ def terminals(monkeypatch, tmp_path):
 
 
 def find_secret(game: Terminals, number: int) -> str:
-    """Win a round of the README's game, and return the reply, which lists the winners."""
+    """Win a round of the README's game, and return the event that lists the winners."""
     low, high = 1, 100
     while True:
         game.type(number, str(guess := (low + high) // 2))
@@ -54,8 +55,7 @@ def find_secret(game: Terminals, number: int) -> str:
 
 
 def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, observer):
-    program, _ = blocks("README.md")
-    game, names = terminals(program), ["Ada", "Ben", "Cyn"]
+    game, names = terminals(readme.GUESS), ["Ada", "Ben", "Cyn"]
     code = game.gather(*names)
 
     assert find_secret(game, 0).endswith(": Ada")
@@ -69,15 +69,16 @@ def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, obs
 
 
 def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(terminals):
-    program, _ = blocks("README.md")
     prefixes = ("failover.http", "failover.rooms.guests", "segno")
-    report = f"print([name for name in list(sys.modules) if name.startswith({prefixes})])"
-    game = terminals(f"{program}        {report}\n")
+    report = f"print('Imported: ' + str([name for name in list(sys.modules) if name.startswith({prefixes})]))"
+    game = terminals(readme.guess_with(before_closing=report))
     game.gather("Ada")
-    game.type(0, "50")
-    assert game.expect(0, r"^\[.*")[0] == "[]"
+    game.type(0, "0")
+    game.expect(0, "Higher")
     process = psutil.Process(game.running[0].pid)
     assert process.net_connections("udp") and not process.net_connections("tcp")
+    game.running[0].stdin.close()
+    assert game.expect(0, r"Imported: (\[.*?\])")[1] == "[]"
 
 
 def test_tic_tac_toe_continues_when_the_host_is_killed(terminals, observer):
@@ -172,7 +173,6 @@ def samples(*names):
 GUIDES = (
     "asyncio",
     "bots",
-    "host-migration",
     "joining",
     "lobby-and-events",
     "own-classes",
@@ -193,9 +193,9 @@ def test_the_guide_prints_what_it_shows(tutorial, program, output, monkeypatch):
 
 def test_the_porting_guide_quotes_the_example():
     """`test_bumpers.py` plays it."""
-    for block, name in zip(blocks("docs/rooms/porting.md"), ("socket_server", "rules", "window"), strict=True):
+    for block, name in zip(blocks("docs/rooms/porting.md"), ("rules", "window"), strict=True):
         source = (EXAMPLES / "bumpers" / f"{name}.py").read_text(encoding="utf-8")
-        assert " ".join(block.split()) in " ".join(source.split())  # methods are quoted without their indentation
+        assert block in source
 
 
 def test_the_card_game_finishes_and_has_a_rematch_after_its_host_is_killed(

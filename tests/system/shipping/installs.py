@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import urljoin
 from urllib.request import urlopen
 
+from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.tools.lowest import PIP_INSTALL, SHOWCASE
@@ -56,8 +57,7 @@ def _play_in_windows(python: Path, folder: Path) -> None:
 
 def _play_as_a_guest(python: Path, folder: Path) -> None:
     """Run the README's game with guests, download its page, and make a move as a phone would."""
-    source, _ = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    (folder / "guess.py").write_text(source.replace("    min_players,", "    guests = True\n    min_players,"))
+    (folder / "guess.py").write_text(readme.guess_with("guests = True"))
     environment = _without_checkout() | {"FAILOVER_ROOMS": str(folder / "rooms")}
     pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     with subprocess.Popen((python, "-u", "guess.py", "Ada"), cwd=folder, env=environment, **pipes) as game:
@@ -75,7 +75,7 @@ def _play_as_a_guest(python: Path, folder: Path) -> None:
         post("call", number=1, type="ready")  # in case the guest has joined before the match started
         wait_for(lambda: post("poll", wait=False)["state"]["phase"] == "playing")
         reply = post("call", number=2, type="move", move="guess", match=1, arguments={"number": 0})
-        assert reply["value"] == "Higher.", reply
+        assert post("poll", revision=reply["revision"], event=0, wait=False)["events"] == ["Higher."]
         game.communicate()
     assert game.returncode == 0
     print("A guest has made a move.", flush=True)

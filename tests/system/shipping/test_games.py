@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import shutil
 import subprocess
 import sys
@@ -12,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from demo_game.play import journal
+from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.processes.support.sidecars import FAILOVER
@@ -20,13 +20,19 @@ from tests.system.ui.support.screen import Display
 
 pytestmark = pytest.mark.long
 
-FETCH_GUEST_FILES = """\
-    from urllib.parse import urljoin
-    from urllib.request import urlopen
+GREETING = """\
+import pathlib, sys
 
-    assert room.qr_code()
-    assert b"function connect" in urlopen(urljoin(room.url, "failover.js")).read()
-    print(urlopen(room.url).read().decode())
+sys.stdout.reconfigure(line_buffering=True)
+print((pathlib.Path(__file__).parent / "art" / "title.txt").read_text())
+"""
+FETCH_GUEST_FILES = """\
+from urllib.parse import urljoin
+from urllib.request import urlopen
+
+assert room.qr_code()
+assert b"function connect" in urlopen(urljoin(room.url, "failover.js")).read()
+print(urlopen(room.url).read().decode())
 """
 
 
@@ -80,20 +86,21 @@ def test_packed_hexhold_runs_the_showcase(hexhold, tmp_path):
 
 
 def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(tmp_path):
-    source, _ = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    greeting = "import pathlib\nprint((pathlib.Path(__file__).parent / 'art' / 'title.txt').read_text())\n"
-    source = source.replace("    min_players,", "    guests, guest_page = True, 'page'\n    min_players,")
-    (tmp_path / "guess.py").write_text(greeting + source + FETCH_GUEST_FILES, encoding="utf-8")
+    source = readme.guess_with("guests = True", "guest_page = 'page'", before_closing=FETCH_GUEST_FILES)
+    (tmp_path / "guess.py").write_text(GREETING + source, encoding="utf-8")
     (tmp_path / "page").mkdir()
     (tmp_path / "page" / "index.html").write_text("My page")
     (tmp_path / "art").mkdir()
     (tmp_path / "art" / "title.txt").write_text("Guess!")
     program = pack_and_unpack(tmp_path, "guess.py", "--data", "art", "--data", "page") / "guess"
     environment = environment_without_python(tmp_path)
-    done = subprocess.run(
-        (program, "Ada"), env=environment, input="0\n", capture_output=True, text=True, check=True
-    )
-    assert done.stdout.startswith("Guess!\nRoom code: ") and done.stdout.endswith("Higher.\nMy page\n")
+    pipe = subprocess.PIPE
+    with subprocess.Popen((program, "Ada"), env=environment, stdin=pipe, stdout=pipe, text=True) as game:
+        assert game.stdout.readline() == "Guess!\n"
+        print(0, file=game.stdin, flush=True)
+        assert "Higher.\n" in game.stdout
+        assert "My page" in game.communicate()[0]
+    assert game.returncode == 0
     assert (program.parent / "_internal/failover/rooms/guests/web/index.html").is_file()
 
 

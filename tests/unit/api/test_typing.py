@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support import readme
 from tests.support.paths import ROOT
 
 GAME = """
@@ -134,7 +135,9 @@ def test_pyright_accepts_the_examples_and_catches_the_same_mistakes(tmp_path, re
     rules, _, loop, additions = python_blocks("docs/rooms/tutorial.md")
     model, ships = python_blocks("docs/rooms/own-classes.md")
     files = {
-        "guess.py": python_blocks("README.md")[0],
+        "guess.py": readme.GUESS,
+        "bumpers/own_server.py": readme.OWN_SERVER,
+        "bumpers/ported_loop.py": readme.PORTED_LOOP,
         "bids.py": f"{rules}\n{additions}",
         "play.py": loop,
         "ships/model.py": model,

@@ -20,7 +20,7 @@ SAMPLES = {
     "system/processes/test_low_level_tutorial.py": {"low-level/tutorial": 3},
     "system/processes/test_low_level_guides.py": {
         "low-level/asyncio": 1,
-        "low-level/built-in-state-machines": 4,
+        "low-level/built-in-state-machines": 5,  # the last runs in test_hosting_guide.py
         "low-level/custom-transport": 2,
         "low-level/exactly-once-requests": 1,
         "low-level/joining": 1,
@@ -28,16 +28,15 @@ SAMPLES = {
         "low-level/testing": 3,  # the first two run in simulation/test_simulate.py
         "low-level/unreliable-messages": 1,
     },
-    "system/processes/test_hosting_guide.py": {"low-level/host-events": 4},
+    "system/processes/test_hosting_guide.py": {"low-level/host-events": 2},
     "system/processes/test_room_examples.py": {
-        "../README": 2,  # the second runs in test_bumpers.py
+        "../README": 3,  # the first two run in test_bumpers.py
         "rooms/asyncio": 1,
         "rooms/bots": 1,
-        "rooms/host-migration": 1,
         "rooms/joining": 1,
-        "rooms/lobby-and-events": 3,
+        "rooms/lobby-and-events": 2,
         "rooms/own-classes": 2,
-        "rooms/porting": 3,
+        "rooms/porting": 2,
         "rooms/real-time": 2,
         "rooms/saved-games": 1,
         "rooms/testing": 1,

@@ -17,7 +17,7 @@ from demo_game.table.commands import (
     decode_order_untrusted,
     decode_reply_untrusted,
 )
-from tests.support.paths import ROOT
+from tests.support import readme
 from tests.support.waiting import wait_for
 from tests.system.network.support.namespaces import inside
 from tests.system.network.support.program import Program
@@ -107,8 +107,7 @@ class Guessers(Laptops):
             self.play(number)
 
     def arguments(self, number):
-        source = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)[1]
-        return "-c", source, NAMES[number], *filter(None, [self.code])
+        return "-c", readme.GUESS, NAMES[number], *filter(None, [self.code])
 
     def win(self, number):
         """Find the secret, and return the list of winners."""
