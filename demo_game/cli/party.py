@@ -20,10 +20,11 @@ _FLAGS = {"guest_url": "--url", "guest_proxy": "--proxy", "guest_port": "--port"
 def _read_prompts(context: click.Context, option: click.Parameter, path: Path | None) -> list[str] | None:
     if path is None:
         return None
+    name = click.format_filename(path)
     try:
-        return read_prompts(path)
+        return read_prompts(path, lambda doubt: click.echo(f"Check {name}: {doubt}", err=True))
     except BadPromptFile as error:
-        raise click.ClickException(f"cannot use the prompts in {click.format_filename(path)}: {error}") from None
+        raise click.ClickException(f"cannot use the prompts in {name}: {error}") from None
 
 
 @click.command(short_help="Play Silly Questions, a party game for this screen and your phones.")
@@ -34,7 +35,7 @@ def _read_prompts(context: click.Context, option: click.Parameter, path: Path | 
     type=click.Path(path_type=Path),
     metavar="FILE",
     callback=_read_prompts,
-    help="Ask the questions in this text file, which has one per line.",
+    help="Ask the questions in this text or CSV file, which has one per line.",
 )
 @click.option(
     "--timers",

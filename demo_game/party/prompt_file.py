@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import codecs
 import re
+from collections.abc import Callable
 from pathlib import Path
 
-from demo_game.party import deck
+from demo_game.party import code_page, deck, spreadsheet
 from demo_game.party.answers import folded, normalized
 
 FILE_SIZE_MAX = 1_000_000
@@ -19,7 +20,7 @@ _BYTE_ORDER_MARKS = {
 }
 _OTHER_FORMATS = {
     b"{\\rtf": "an RTF document",
-    b"PK\x03\x04": "a DOCX, ODT or other ZIP file",
+    b"PK\x03\x04": "a DOCX, XLSX, ODT or other ZIP file",
     b"\xd0\xcf\x11\xe0": "a Word or Excel document",
     b"%PDF": "a PDF document",
 }
@@ -32,8 +33,11 @@ class BadPromptFile(ValueError):
     """The message gives the cause and the remedy in one line."""
 
 
-def read_prompts(path: Path) -> list[str]:
-    """Return the distinct prompts in a file, in order. Raises BadPromptFile."""
+def read_prompts(path: Path, warn: Callable[[str], None] = lambda doubt: None) -> list[str]:
+    """Return the distinct prompts in a file, in order. Raises BadPromptFile.
+
+    If a usable file can be read in more than one way, `warn` is called with a line that names the doubt.
+    """
     try:
         with path.open("rb") as file:
             data = file.read(FILE_SIZE_MAX + 1)
@@ -44,15 +48,21 @@ def read_prompts(path: Path) -> list[str]:
             raise BadPromptFile(f"it is {kind}; {_SAVE_AS_TEXT}")
     if len(data) > FILE_SIZE_MAX:
         raise BadPromptFile(f"it is larger than the limit of {FILE_SIZE_MAX:,} bytes")
-    prompts = _distinct_lines(_decoded(data))
+    doubts: list[str] = []
+    text = _decoded(data, doubts.append)
+    is_csv = path.suffix.lower() in (".csv", ".tsv")
+    prompts = _distinct(spreadsheet.numbered_entries(text, is_csv=is_csv, warn=doubts.append))
     if problem := deck.problem_with(prompts):
         raise BadPromptFile(problem)
+    for doubt in doubts:
+        warn(doubt)
     return prompts
 
 
-def _distinct_lines(text: str) -> list[str]:
+def _distinct(entries: dict[int, str]) -> list[str]:
     found: dict[str, str] = {}
-    for number, line in enumerate(map(normalized, text.splitlines()), 1):
+    for number, entry in entries.items():
+        line = normalized(entry)
         if len(line) > deck.PROMPT_LENGTH_MAX:
             limit = deck.PROMPT_LENGTH_MAX
             raise BadPromptFile(f"line {number} has {len(line)} characters, and the limit is {limit}; shorten it")
@@ -61,9 +71,9 @@ def _distinct_lines(text: str) -> list[str]:
     return list(found.values())
 
 
-def _decoded(data: bytes) -> str:
+def _decoded(data: bytes, warn: Callable[[str], None]) -> str:
     try:
-        text = _decode(data)
+        text = _decode(data, warn)
     except UnicodeDecodeError:
         raise BadPromptFile(f"it is not UTF-8, UTF-16 or Windows-1252 text; {_SAVE_AS_TEXT}") from None
     if _BINARY.search(text):
@@ -71,7 +81,7 @@ def _decoded(data: bytes) -> str:
     return text
 
 
-def _decode(data: bytes) -> str:
+def _decode(data: bytes, warn: Callable[[str], None]) -> str:
     for mark, encoding in _BYTE_ORDER_MARKS.items():
         if data.startswith(mark):
             return data.decode(encoding)
@@ -81,10 +91,14 @@ def _decode(data: bytes) -> str:
         return data.decode()
     except UnicodeDecodeError:
         text = data.decode("cp1252")
-    # Almost any bytes are valid Windows-1252. Western text is mostly ASCII, unlike that of other code pages.
-    letters = [each for each in text if each.isalpha()]
-    if 2 * sum(each.isascii() for each in letters) < len(letters):
-        raise BadPromptFile(f"it is in an encoding that cannot be identified; {_SAVE_AS_TEXT}")
+    if _BINARY.search(text):  # the caller reports this
+        return text
+    lines = text.splitlines()
+    line = code_page.most_doubtful(lines)
+    reading = f"line {lines.index(line) + 1} reads {line[: deck.PROMPT_LENGTH_MAX]!r}"
+    if code_page.is_garbled(text):
+        raise BadPromptFile(f"it is in an encoding that cannot be identified ({reading}); {_SAVE_AS_TEXT}")
+    warn(f"assuming the encoding Windows-1252, in which {reading}; if that is wrong, save the file in UTF-8")
     return text
 
 

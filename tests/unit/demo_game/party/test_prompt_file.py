@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
-import pytest
+import csv
+import io
 
+import pytest
+from click.testing import CliRunner
+
+from demo_game.cli import main
 from demo_game.party.prompt_file import BadPromptFile, read_prompts
 
 WESTERN = ["What\u2019s in the café?", "Who owes me 5 €?", "Why, though?"]
@@ -11,10 +16,15 @@ CHINESE = ["猫在想什么", "最差的礼物", "月亮上有什么"]
 
 
 @pytest.fixture
-def read(tmp_path):
-    def read(data):
-        (tmp_path / "prompts.txt").write_bytes(data)
-        return read_prompts(tmp_path / "prompts.txt")
+def doubts():
+    return []
+
+
+@pytest.fixture
+def read(tmp_path, doubts):
+    def read(data, name="prompts.txt"):
+        (tmp_path / name).write_bytes(data)
+        return read_prompts(tmp_path / name, doubts.append)
 
     return read
 
@@ -52,3 +62,85 @@ def test_blank_lines_spaces_and_duplicates_are_dropped(read):
 def test_a_file_that_cannot_be_used_is_refused_with_the_cause(read, data, cause):
     with pytest.raises(BadPromptFile, match=cause):
         read(data)
+
+
+@pytest.mark.parametrize(
+    ("encoding", "question"),
+    [
+        ("cp1250", "Co słychać?"),
+        ("cp1250", "Nejhorší příběh?"),
+        ("cp1254", "En kötü şark\u0131?"),
+        ("cp850", "Dein größter Fehler beim Käsekauf, Señora?"),
+        ("mac_roman", "Who\u2019s there?"),
+        ("mac_roman", "Le pire café?"),
+    ],
+)
+def test_another_code_page_is_refused_with_the_garbled_line(read, encoding, question):
+    with pytest.raises(BadPromptFile, match=r"line 2 reads .* UTF-8"):
+        read(f"One?\n{question}\nThree?".encode(encoding))
+
+
+@pytest.mark.parametrize(
+    "question",
+    [
+        "Crème brûlée, jalapeño or smørrebrød?",
+        "Hvað þýðir það?",
+        "¿El 1º año?",
+        "Cá bhfuil muintir na hÉireann?",
+        "£5 for ½ m³?",
+    ],
+)
+def test_unusual_western_text_is_accepted(read, question):
+    assert read(f"{question}\nTwo?\nThree?".encode("cp1252"))[0] == question
+
+
+def test_the_command_shows_a_line_to_check_if_the_code_page_is_ambiguous(tmp_path, monkeypatch):
+    monkeypatch.setattr("demo_game.cli.party.has_display", lambda: False)
+    path = tmp_path / "prompts.txt"
+    path.write_bytes("Miért?\nKi az első?\nHol?".encode("cp1250"))
+    assert "line 2 reads 'Ki az elsõ?'" in CliRunner().invoke(main, ["party", "--prompts", str(path)]).output
+
+
+@pytest.mark.parametrize("name", ["prompts.txt", "prompts.CSV"])
+@pytest.mark.parametrize("delimiter", ",;\t")
+@pytest.mark.parametrize("padding", [[], [""]])
+@pytest.mark.parametrize("cell", ['Your "best" excuse?', "Why, though?", "Two\nlines?"])
+def test_a_spreadsheets_quotes_and_empty_cells_are_removed(read, name, delimiter, padding, cell):
+    text = io.StringIO()
+    csv.writer(text, delimiter=delimiter).writerows([*padding, each, *padding] for each in (cell, "B?", "C?"))
+    assert read(text.getvalue().encode(), name) == [cell.replace("\n", " "), "B?", "C?"]
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["Why, though?", "Who, me?", "Well, what?"],
+        ['"To be or not to be"', "Two?", "Three?"],
+        ['"Well, well"', "Why, though?", "Three?"],
+        ['"Yes" or "no"?', '"Unclosed', "Three?"],
+        ["Why,though?", "1,000 what?", "Who,me?"],
+    ],
+)
+def test_typed_quotes_and_commas_are_kept(read, lines):
+    assert read("\n".join(lines).encode()) == lines
+
+
+@pytest.mark.parametrize(
+    ("name", "data", "first", "doubt"),
+    [
+        ("a.csv", b"1;One?\n \n2;Two?\n3;Three?", "One?", "2 columns"),
+        ("a.txt", b"1\tOne?\n2\tTwo?\n3\tThree?", "1 One?", ".csv"),
+        ("a.csv", b"One?;Al\nTwo?\nThree?", "One?;Al", "several cells"),
+        ("a.csv", b"Question\nOne?\nTwo?", "Question", "heading"),
+    ],
+)
+def test_an_ambiguous_table_gets_one_warning(read, doubts, name, data, first, doubt):
+    assert read(data, name)[0] == first
+    (warning,) = doubts
+    assert doubt in warning
+
+
+@pytest.mark.parametrize("name", ["prompts.txt", "prompts.csv"])
+def test_plain_utf_8_gets_no_warning(read, doubts, name):
+    assert read("\n".join(WESTERN).encode(), name) == WESTERN
+    assert doubts == []
