@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -78,6 +79,8 @@ def showcase(
 
     By default, the host is taken down three times: it quits, it is killed and it is frozen. If you pass --quits,
     --kills or --freezes, the options that you leave out default to 0.
+
+    The result is a sentence on a terminal. It is JSON if the output is redirected, or with --json or --plain.
     """
     counts = {name: options[name] for name in ("quits", "kills", "freezes")}
     default = 1 if all(count is None for count in counts.values()) else 0
@@ -95,11 +98,16 @@ def showcase(
     text = figures.json()
     if json_file is not None and str(json_file) != "-":
         json_file.write_text(text + "\n", encoding="utf-8")
-    click.echo(text)
+    wants_json = plain or json_file is not None or not _is_terminal()
+    click.echo(text if wants_json or figures.complaints else figures.summary())
     if figures.folder is not None:
         click.echo(f"The players' data folders are in {figures.folder}", err=True)
     if figures.complaints:
         raise click.ClickException("; ".join(figures.complaints))
+
+
+def _is_terminal() -> bool:
+    return sys.stdout is not None and sys.stdout.isatty()
 
 
 def _report(path: Path, show: ShowcaseConfig, windows: int) -> None:

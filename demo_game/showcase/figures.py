@@ -69,6 +69,20 @@ class Figures:
     pauses: list[str] = field(default_factory=list)
     """For each freeze that paused a two-player game instead of causing a migration, the frozen host's name."""
 
+    def summary(self) -> str:
+        """Return the results of a run without complaints as a sentence."""
+        gaps = [each.gap_ms for each in self.failovers]
+        survived = []
+        if len(gaps) == 1:
+            survived.append(f"1 host migration, which took {gaps[0]:,.0f} ms")
+        elif gaps:
+            survived.append(f"{len(gaps)} host migrations, the slowest of which took {max(gaps):,.0f} ms")
+        if self.pauses:
+            noun = "pause" if len(self.pauses) == 1 else "pauses"
+            survived.append(f"{len(self.pauses)} {noun} for a frozen host")
+        outcome = f"survived {', and '.join(survived)}" if survived else "ran without a host migration"
+        return f"The game {outcome}; no move was lost or applied twice, and all players agree on the state."
+
     def json(self) -> str:
         """Return the results as a JSON string."""
         verdict = self.verdict
