@@ -34,6 +34,7 @@ def pytest_configure() -> None:
     """Set up the process-wide state that the tests' child processes inherit."""
     # Members must not contact this computer's logind. The tests that need one start a private bus.
     os.environ["DBUS_SYSTEM_BUS_ADDRESS"] = "unix:path=/nonexistent"
+    os.environ.pop("DBUS_SESSION_BUS_ADDRESS", None)  # nor its screen saver
     # Restore the Ctrl+C handler. A background job ignores SIGINT, and child processes would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 

@@ -6,6 +6,5 @@ style.py        colors, and helpers that place text and boxes
 people.py       draws the players and the invitation
 stage.py        draws a round and the results
 layout.py       puts a whole frame together
-keep_awake.py   stops the computer from sleeping
 window.py       shows the frames, and plays the sounds
 """

@@ -22,7 +22,7 @@ from demo_game.window.macos_quit import close_on_quit
 from demo_game.window.party import layout, style
 from demo_game.window.party.controls import NOTICE_S, Controls
 from demo_game.window.party.cues import Cues
-from demo_game.window.party.keep_awake import keeping_awake
+from failover.node.hosting.keep_awake import keeping_awake
 
 SIZE = 1280, 720
 FRAME_S = 1 / 40
@@ -62,6 +62,7 @@ class PartyWindow(pyglet.window.Window):  # type: ignore[misc]
             self._controls.notify(notice, 3 * NOTICE_S)
             self.set_visible(True)
             close_on_quit(pyglet.app.exit)
+            # The room does this only while phones are connected, but the QR code must be visible before that.
             with handling_shutdown_signals(pyglet.app.exit), keeping_awake():
                 pyglet.app.run(FRAME_S)
         finally:

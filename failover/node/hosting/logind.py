@@ -51,7 +51,7 @@ async def watch(on_change: Callable[[bool], Awaitable[None]]) -> None:
             async for message in bus:
                 kind, fields = message.header.message_type, message.header.fields
                 if kind is MessageType.method_return and fields.get(HeaderFields.signature) == "h":
-                    _hold(message.body[0].to_raw_fd(), inhibitor)
+                    hold_inhibitor(message.body[0].to_raw_fd(), inhibitor)
                 elif kind is MessageType.error:
                     if fields[HeaderFields.error_name] == "org.freedesktop.DBus.Error.ServiceUnknown":
                         raise OSError("logind is not running")
@@ -81,7 +81,7 @@ def _is_prepare_for_sleep(message: Message) -> bool:
     return fields.get(HeaderFields.member) == "PrepareForSleep" and HeaderFields.destination not in fields
 
 
-def _hold(descriptor: int, inhibitor: ExitStack) -> None:
+def hold_inhibitor(descriptor: int, inhibitor: ExitStack) -> None:
     """Keep logind's inhibitor descriptor open until `inhibitor` closes, and hide it from child processes.
 
     A copy of the descriptor in a child process would never be released, and would delay every suspend.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hmac
+import math
 import re
 import unicodedata
 from collections.abc import Callable
@@ -24,6 +25,7 @@ from failover.rooms.guests.options import SECURE, Client, GatewayOptions
 from failover.rooms.guests.pages import Pages
 from failover.rooms.guests.ranges import requested_part
 from failover.rooms.guests.streamed_polls import StreamedPolls
+from failover.rooms.host.guest_presence import ABSENT_S
 from failover.rooms.host.guests import find_namesake, is_taking_back
 from failover.rooms.player.link import Link
 from failover.rooms.player.requests import send_command
@@ -81,6 +83,13 @@ class Gateway:
         self._has_warned = False
         self.active: set[bytes] = set()
         """The guests who have sent a request since this set was last cleared."""
+        self._last_request_at = -math.inf
+
+    def has_connected_guests(self) -> bool:
+        """Return whether any guest is connected to the room, through this member or another one."""
+        if self._link.connectivity.paused:  # the state cannot record that a guest has disconnected
+            return trio.current_time() - self._last_request_at < ABSENT_S
+        return any(each.is_guest and each.is_connected for each in self._member.state.room.people)
 
     async def respond(self, request: Request) -> Response:
         """Answer any request to this member's port."""
@@ -386,6 +395,7 @@ class Gateway:
         if (guest := self._member.state.room.find_guest(token_hash)) is None:
             raise self._refusal(token_hash)
         self.active.add(guest.id)
+        self._last_request_at = trio.current_time()
         await self._limits.throttle(limit, guest.id)
         return guest
 

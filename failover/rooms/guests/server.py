@@ -17,6 +17,7 @@ from failover.http.server import listen
 from failover.http.site import Site
 from failover.logs import player_logger
 from failover.net.interfaces import lan_ips, lan_problem
+from failover.node.hosting.keep_awake import keeping_awake
 from failover.rooms.guests.approval import Approvals
 from failover.rooms.guests.gateway import Gateway
 from failover.rooms.guests.options import SECURE, GatewayOptions, join_address, origin_of
@@ -41,6 +42,7 @@ TIMEOUT_S = 5.0
 ADDRESS_POLL_S = 3.0
 RETRY_S = 0.05
 PRINT_AFTER_S = 1.0
+AWAKE_POLL_S = 1.0
 _WILDCARDS = ("::", "0.0.0.0")  # noqa: S104  # guests are on other computers
 _ONLY_IPV6 = "::0"
 """The wildcard in a spelling that `listen` does not take for both address families."""
@@ -87,6 +89,8 @@ class GatewayServer:
             nursery.start_soon(_report_guests, member, gateway)
             nursery.start_soon(Approvals(member, link).run, listen, self._print_line)
             nursery.start_soon(self._print_url, link.guest_url)
+            if not _is_simulated(self._surroundings):
+                nursery.start_soon(_keep_awake_for_guests, gateway)
             with suppress(Closed, OutcomeUnknown):
                 await self._announce(member, link)
             nursery.cancel_scope.cancel()
@@ -241,3 +245,17 @@ async def _report_guests(member: Member[RoomView], gateway: Gateway) -> None:
             if gateway.active:
                 member.send_unreliable(encode_report(gateway.active)[:1024])
                 gateway.active.clear()
+
+
+def _is_simulated(surroundings: Surroundings) -> bool:
+    return surroundings.clock is not Surroundings().clock
+
+
+async def _keep_awake_for_guests(gateway: Gateway) -> NoReturn:
+    """Prevent idle sleep while phones play. A member that serves none of them is still needed for its vote."""
+    while True:
+        await trio.sleep(AWAKE_POLL_S)
+        if gateway.has_connected_guests():
+            with keeping_awake():
+                while gateway.has_connected_guests():  # noqa: ASYNC110  # the answer also depends on the time
+                    await trio.sleep(AWAKE_POLL_S)

@@ -51,6 +51,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.net.interfaces",
         "failover.net.rate_limit",
         "failover.node.bootstrap.archives",
+        "failover.node.hosting.keep_awake",
         "failover.node.member_internals",
         "failover.node.recovery.game_search",
         "failover.node.recovery.interruption",
@@ -76,8 +77,11 @@ MAY_IMPORT_BESIDE_PUBLIC = {
 }
 # The HTTP server can serve any site, and must work without the `service` extra.
 ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
-SHARED_WITNESS = ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_game")
-"""The game's only private import: its `witness` command runs the code of `failover witness`."""
+SHARED_WITH_THE_GAME = {
+    ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_game"),
+    ("demo_game/window/party/window.py", "failover.node.hosting.keep_awake.keeping_awake"),
+}
+"""The game's only private imports, each of which avoids a second copy of the library's code."""
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
 # them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
@@ -172,7 +176,7 @@ def http_server_breaks(tree: ast.AST) -> Iterator[str]:
 
 def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
     for name in imported(tree):
-        if (path, name) == SHARED_WITNESS or ("party" in path and name in PUBLIC_IN_ROOMS):
+        if (path, name) in SHARED_WITH_THE_GAME or ("party" in path and name in PUBLIC_IN_ROOMS):
             continue
         if path.startswith("demo_game/client/") and within(name, "pyglet", "rich", "click"):
             yield f"the client imports {name}, which belongs to a front end"

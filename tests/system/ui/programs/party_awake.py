@@ -2,7 +2,7 @@
 
 import threading
 
-from demo_game.window.party.keep_awake import keeping_awake
+from failover.node.hosting.keep_awake import keeping_awake
 
 with keeping_awake():
     threading.Event().wait()

@@ -1,4 +1,4 @@
-"""Keeps the display on and the computer awake, because no player touches the shared screen during a party.
+"""Keeps the display on and the computer awake, for games in which the players touch only their phones.
 
 Every request here belongs to this process, so the system withdraws it even if the process is killed.
 """
@@ -14,10 +14,12 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 
-log = logging.getLogger("demo_game")
+from failover import inherited_files
 
-NAME = "Silly Questions"
-REASON = "A game is on the screen"
+log = logging.getLogger("failover")
+
+NAME = "failover"
+REASON = "A game is in progress"
 TIMEOUT_S = 2.0
 ES_CONTINUOUS = 0x80000000
 ES_SYSTEM_REQUIRED = 0x1
@@ -28,15 +30,20 @@ Inhibitor = Callable[[], AbstractContextManager[None]]
 
 @contextmanager
 def keeping_awake(platform: str = sys.platform) -> Iterator[None]:
-    """Prevent idle sleep during the block, if the system allows it. A thread does it, because D-Bus can hang."""
+    """Prevent idle sleep during the block, if the system allows it.
+
+    A thread makes and withdraws the requests, and the caller never waits for them, because D-Bus can hang.
+    """
     is_over = threading.Event()
     thread = threading.Thread(target=_hold, args=(_inhibitors(platform), is_over), name="keep awake", daemon=True)
-    thread.start()
+    try:
+        thread.start()
+    except RuntimeError as error:
+        log.debug("cannot keep the computer awake: %r", error)
     try:
         yield
     finally:
         is_over.set()
-        thread.join(TIMEOUT_S)
 
 
 def _inhibitors(platform: str) -> list[Inhibitor]:
@@ -53,7 +60,7 @@ def _hold(inhibitors: list[Inhibitor], is_over: threading.Event) -> None:
             try:
                 held.enter_context(inhibitor())
             except Exception as error:  # each system fails in its own ways, and the game works without this
-                log.info("cannot keep the computer awake with %s: %r", inhibitor.__name__, error)
+                log.debug("cannot keep the computer awake with %s: %r", inhibitor.__name__, error)
         is_over.wait()
 
 
@@ -86,7 +93,9 @@ def _screen_saver() -> Iterator[None]:
     )
     with open_dbus_connection("SESSION") as bus:
         unwrap_msg(bus.send_and_get_reply(call, timeout=TIMEOUT_S))
+        inherited_files.close_on_fork(bus.sock.fileno())
         yield
+        inherited_files.unregister(bus.sock.fileno())
 
 
 @contextmanager
@@ -96,9 +105,12 @@ def _logind() -> Iterator[None]:
     from jeepney.io.blocking import open_dbus_connection  # noqa: PLC0415
     from jeepney.wrappers import unwrap_msg  # noqa: PLC0415
 
+    from failover.node.hosting.logind import hold_inhibitor  # noqa: PLC0415
+
     manager = DBusAddress("/org/freedesktop/login1", "org.freedesktop.login1", "org.freedesktop.login1.Manager")
     call = new_method_call(manager, "Inhibit", "ssss", ("idle", NAME, REASON, "block"))
     with open_dbus_connection("SYSTEM", enable_fds=True) as bus:
         (lock,) = unwrap_msg(bus.send_and_get_reply(call, timeout=TIMEOUT_S))
-    with lock:
+    with ExitStack() as held:
+        hold_inhibitor(lock.to_raw_fd(), held)
         yield
