@@ -1,10 +1,17 @@
 """Host migration for multiplayer games: the game continues when the player who hosts it leaves or crashes.
 
 Every player runs a member that keeps a copy of the game state. The members replicate commands with Raft over
-encrypted UDP and elect one of them as host. Most games should start with `failover.rooms`.
+encrypted UDP and elect one of them as host. A game starts with one of two packages:
 
-This package is the low-level API, for your own state machine. Use `open_member` if your game uses trio, or
-`start_member` if it has any other main loop.
+    failover.rooms     Write the rules, or move your game loop into a room, and get a lobby, seats, timers and
+                       saved games. See `help(failover.rooms)` and docs/rooms/tutorial.md.
+    failover.hosting   Keep your own server and sockets, and let another player's computer take over.
+                       See `help(failover.hosting)` and docs/low-level/host-events.md.
+
+`python -m failover --help` lists the command-line tools.
+
+The other names here are the low-level API, for your own state machine. Use `open_member` if your game uses trio,
+or `start_member` if it has any other main loop. The source is organized as follows:
 
     member.py          Member and open_member: the main API
     member_thread.py   MemberThread and start_member: the same API, running in a background thread
@@ -36,6 +43,7 @@ To follow a request through the layers, read docs/internals/architecture.md.
 
 from __future__ import annotations
 
+import sys as _sys
 import typing as _typing
 
 from failover.errors import (
@@ -117,6 +125,9 @@ from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
 
 if _typing.TYPE_CHECKING:
+    # These two are not in `__all__`, because `from failover import *` would overwrite a program's own `rooms`.
+    from failover import hosting as hosting
+    from failover import rooms as rooms
     from failover.member_thread import MemberThread, start_member
     from failover.net.lan.short_code_list import ListedGame
     from failover.node.bootstrap.group import Group
@@ -127,11 +138,20 @@ if _typing.TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
-        """Import a rarely used public name on first access, to keep `import failover` fast.
+        """Import a subpackage or a rarely used public name on first access, to keep `import failover` fast.
 
         This uses plain import statements instead of `importlib`, so that packaging tools such as PyInstaller can
         find the modules.
         """
+        # A subpackage becomes an attribute only once it has loaded, so reading the attribute here could recurse.
+        if name == "rooms":
+            import failover.rooms  # noqa: PLC0415
+
+            return _sys.modules["failover.rooms"]
+        if name == "hosting":
+            import failover.hosting  # noqa: F401, PLC0415
+
+            return _sys.modules["failover.hosting"]
         if name in ("MemberThread", "start_member"):
             import failover.member_thread as module  # noqa: PLC0415
         elif name == "ListedGame":
@@ -152,7 +172,7 @@ else:
         return value
 
     def __dir__() -> list[str]:
-        return sorted({*globals(), *__all__})
+        return sorted({*globals(), *__all__, "hosting", "rooms"})
 
 
 __version__ = "0.4.0"

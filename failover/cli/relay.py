@@ -121,7 +121,7 @@ def _serve_metrics(text: str, server: RelayServer, transport: UdpTransport) -> N
         address = start_metrics(addresses.parse(text), server, transport)
     except ModuleNotFoundError as error:
         raise click.ClickException(
-            f"--metrics needs the package {error.name}; run: pip install 'failover[service]'"
+            f"--metrics needs the package {error.name}; run: pip install 'PATH/TO/failover[service]'"
         ) from None
     except BadAddress as error:
         raise click.ClickException(f"--metrics: {error}") from None

@@ -41,6 +41,7 @@ package is built on the library's public API. Each part imports only those above
     local.py        LocalRoom, for unit tests
 """
 
+from failover import FailoverError
 from failover.rooms.events import (
     EventsMissed,
     GameEvent,
@@ -85,6 +86,7 @@ from failover.rooms.saved import SavedRoom, saved_rooms
 __all__ = [
     "Action",
     "EventsMissed",
+    "FailoverError",
     "Game",
     "GameContext",
     "GameEvent",

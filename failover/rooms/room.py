@@ -45,8 +45,9 @@ class Room(Generic[View, Lobby, Live]):
     """This player's connection to a room. `create_room`, `join_room`, `resume_room` and `open_room` return one.
 
     Call `poll` once per frame. It returns the new events, and updates `view`, `lobby`, `phase`, `players` and
-    `result`, which do not change in between. No method blocks, except `close`, `leave`, and `poll` with a timeout.
-    Any thread may send moves.
+    `result`. Getting a `Reply`'s result updates them too, even from a callback in another thread, so a game that
+    does this should read `view` only once per frame. No method blocks, except `close`, `leave`, and `poll` with a
+    timeout. Any thread may send moves.
 
     In annotations, write `Room[YourView]`, `Room[YourView, YourLobby]` or `Room[YourView, YourLobby, YourLive]`.
     """

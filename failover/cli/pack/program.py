@@ -139,7 +139,7 @@ SIDECAR = Recipe(
         (_LIBRARY / "http" / "member_api" / "page", "failover/http/member_api/page"),
         (_LIBRARY / "sidecar" / "clients" / "*.*", "failover/sidecar/clients"),
     ],
-    excludes=[*_OPTIONAL_IMPORTS, "curses", "lzma", "bz2", "pygments"],
+    excludes=[*_OPTIONAL_IMPORTS, "curses", "lzma", "bz2", "pygments", "failover.rooms", "failover.hosting"],
     requires=["wsproto", "prometheus_client"],
 )
 

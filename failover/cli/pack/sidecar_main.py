@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from importlib.util import find_spec
 
-from failover.cli.main import COMMANDS_BY_MODULE, main
+from failover.cli.main import SECTIONS, main
 
 if __name__ == "__main__":
-    for module in [*COMMANDS_BY_MODULE]:
-        if find_spec(f"failover.cli.{module}") is None:  # the recipe left it out
-            del COMMANDS_BY_MODULE[module]
+    for entries in SECTIONS.values():  # drop the commands that the recipe left out
+        entries[:] = [entry for entry in entries if find_spec(f"failover.cli.{entry.module}") is not None]
     main()

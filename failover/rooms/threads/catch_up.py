@@ -22,7 +22,7 @@ BUSY_SHARE = 0.3
 BUSY_BEHIND_S = 0.25
 """A thread that has run for that share of the time is not starved, and may just have a lot to do in each tick."""
 REST_MIN_S = 0.002
-"""A shorter wait is no rest, because even a host that is behind sleeps briefly between two ticks."""
+"""A shorter wait is no rest, because even a host that is behind sleeps for at least 1 ms between two ticks."""
 STEP_S = 0.001
 """A pause ends once the thread has rested for this long, in which the storage thread can run too."""
 PAUSE_MAX_S = 0.012

@@ -105,6 +105,8 @@ def test_the_sidecar_carries_the_licenses_of_its_contents(dist):
 def test_the_sidecar_offers_only_commands_that_work_without_python(dist, tmp_path):
     (program,) = dist.glob("sidecar/*/failover")
     usage = run(program, "--help", cwd=tmp_path, env=environment_without_python(tmp_path))
-    commands = re.findall(r"^  (\w+) ", usage.partition("Commands:")[2], re.MULTILINE)
-    assert commands == ["sidecar", "witness", "relay", "doctor", "ticket"]
-    assert "Requires" not in usage
+    commands = re.findall(r"^  (\w+) ", usage.partition("Games:")[2], re.MULTILINE)
+    assert commands == ["sidecar", "doctor", "relay", "witness", "ticket"]
+    for command in commands:
+        details = run(program, command, "--help", cwd=tmp_path, env=environment_without_python(tmp_path))
+        assert "`service` extra" not in details

@@ -12,6 +12,7 @@ from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
 
 LAZY_MODULES = {
+    "failover.hosting",
     "failover.member_thread",
     "failover.net.diagnostics",
     "failover.net.lan.short_code_server",
@@ -22,6 +23,7 @@ LAZY_MODULES = {
     "failover.net.port_mapping",
     "failover.node.bootstrap.group",
     "failover.node.group_members",
+    "failover.rooms",
     "failover.witness",
     "h11",
     "json",
@@ -88,6 +90,10 @@ def test_code_needed_for_a_failover_is_loaded_right_after_opening():
     [
         "assert set(failover.__all__) <= set(dir(failover))",
         "from failover import *; assert set(failover.__all__) <= set(globals())",
+        "assert {'rooms', 'hosting'} <= set(dir(failover))",
+        "assert failover.rooms.FailoverError is failover.FailoverError",
+        "assert failover.hosting.share_hosting",
+        "rooms = hosting = 1; from failover import *; assert rooms == hosting == 1",
         "assert not hasattr(failover, 'no_such_name')",
     ],
 )

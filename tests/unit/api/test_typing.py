@@ -56,6 +56,9 @@ member = failover.start_member(Counter(), found=True, serve=serve)
 reveal_type(member.state)
 failover.start_member(Counter(), fuond=True)
 failover.start_member(TextReply(), found=True)
+reveal_type(failover.rooms.InvalidMove("no"))
+reveal_type(failover.hosting.HostUnavailable("no"))
+failover.roms
 """
 
 
@@ -72,6 +75,9 @@ def test_mypy_infers_the_state_type_and_reports_mistakes(tmp_path):
         'Revealed type is "int"',
         'Unexpected keyword argument "fuond" for "start_member"; did you mean "found"?',
         'Argument 1 to "start_member" has incompatible type "TextReply"',
+        'Revealed type is "failover.rooms.game.InvalidMove"',
+        'Revealed type is "failover.hosting.locator.HostUnavailable"',
+        'Module has no attribute "roms"',
     )
     assert [words for words in wanted if words not in said.replace("builtins.", "")] == [], said
 

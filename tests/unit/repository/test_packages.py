@@ -14,7 +14,7 @@ from tests.unit.repository.support.syntax import parse, walk
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
     "failover": "ids errors logs inherited_files events encoding raft storage net state settings messages node"
-    " member member_thread witness __init__ machines http rooms hosting testing service sidecar cli",
+    " member member_thread witness __init__ machines http rooms hosting testing service sidecar cli __main__",
     "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
     " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
     " peer peers",
@@ -43,10 +43,16 @@ def modules() -> dict[str, Path]:
 
 
 MODULES = modules()
+SHORTCUTS = {("failover", "failover.rooms"), ("failover", "failover.hosting")}
+"""The only upward imports. The top package offers these as lazy attributes, and does not use them itself."""
 
 
 def imports(name: str, source: str) -> Iterator[str]:
     """Yield the project modules that `source` imports, including function-level and type-only imports."""
+    return (other for other in imported_modules(source) if (name, other) not in SHORTCUTS)
+
+
+def imported_modules(source: str) -> Iterator[str]:
     for node in walk(parse(source)):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names if alias.name in MODULES)
