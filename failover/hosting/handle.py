@@ -108,7 +108,8 @@ class Hosting:
         """Return the events since the last call. Call it in every frame, or the host role moves on.
 
         `BecomeHost` and `StopHost` alternate. `HostChanged` means that the client must connect to `host_address`.
-        It follows this computer's own `BecomeHost`, and is repeated after an outage or a change of address.
+        It follows this computer's own `BecomeHost` unless the program resigns, and is repeated after an outage or
+        a change of address.
 
         Args:
             timeout: If there are no events, wait up to this many seconds for one.
@@ -305,7 +306,9 @@ class Hosting:
             events += self._stop_serving()
             if not period.stop_reason and period.host.is_running():
                 self._period = self._coordinator.served = period
-                events.append(BecomeHost(period.epoch))
+                # `HostChanged` waits for the next poll. If the port is taken and the program resigns, its client
+                # must not connect to the other program that listens there.
+                return [*events, BecomeHost(period.epoch), *notices]
         return [*events, *self._follow_host(), *notices]
 
     def _check_lease(self) -> None:

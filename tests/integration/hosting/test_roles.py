@@ -131,6 +131,17 @@ async def test_a_single_computer_tries_again_after_resigning(arena):
     assert first.epoch != second.epoch
 
 
+async def test_a_client_is_not_sent_to_its_own_computer_if_the_server_did_not_start(arena):
+    (ada,) = await arena.gather(1)
+    block_port(ada)
+    ada.events.clear()
+    await trio.sleep(5)
+    assert ada.seen(BecomeHost)
+    assert not ada.seen(HostChanged)
+    ada.start_server = ada.load
+    await until(lambda: ada.seen(HostChanged))
+
+
 async def test_a_handover_waits_briefly_for_the_former_server_to_close(arena):
     ada, ben = await arena.gather(2)
     ada.is_polling = ben.is_polling = False
