@@ -1,4 +1,4 @@
-"""Built-in state machines: a replicated dictionary, a message queue and a base class for small games.
+"""Built-in state machines: a replicated dictionary, a message queue and a base class for small states.
 
 An application uses the dictionary or the queue through a handle. A handle is a thin wrapper around a member, whose
 replicated state holds all the shared data. Trio programs get a handle from `open_dictionary` or `open_queue`.
@@ -10,7 +10,7 @@ Layout:
 - `dictionary_machine` and `queue_machine` (with `queue_state` and `queue_snapshot`) are the state machines. They
   store keys and values as byte strings of limited size. Every member validates every command in `apply`, so
   validation does not depend on which member is the host.
-- `rules` is for games whose state is a small dictionary. Such a game implements only a move handler.
+- `rules` is for a state that is a small dictionary. A subclass implements only a move handler.
 - `service/` combines the dictionary and the queue into the state machine of the service and the sidecar.
 - `tree` is the immutable sorted map that both state machines are built on.
 - `coding` has the codecs and the command parser, and `chunks` splits snapshots into chunks.

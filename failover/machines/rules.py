@@ -27,7 +27,7 @@ CHUNK_SIZE = 60_000
 
 
 class Rules:
-    """Base class for a small game's state machine: override `first_state` and `play`.
+    """Base class for a small state machine: override `first_state` and `play`. Games should use `failover.rooms`.
 
     Pass an instance to `open_member` or `start_member`. This class implements `view`, `snapshot`, `restore` and
     `digest` for you. It serializes the whole state after every move, which is fast enough for states of up to

@@ -423,7 +423,7 @@ def _default(item: griffe.Attribute) -> str:
         return ""
     if made := re.fullmatch(r"field\(default_factory=(\w+)\)", value):
         return f"{made[1]}()"
-    return _constant(value.removeprefix("field(default=").partition(", compare")[0], module)
+    return _constant(re.split(", (?:compare|repr)=", value.removeprefix("field(default="))[0], module)
 
 
 def _constant(value: str, module: griffe.Module) -> str:
