@@ -85,11 +85,12 @@ class Gateway:
         """The guests who have sent a request since this set was last cleared."""
         self._last_request_at = -math.inf
 
-    def has_connected_guests(self) -> bool:
-        """Return whether any guest is connected to the room, through this member or another one."""
+    def has_present_guests(self) -> bool:
+        """Return whether any guest is connected through any member, or is away because the phone is locked."""
         if self._link.connectivity.paused:  # the state cannot record that a guest has disconnected
-            return trio.current_time() - self._last_request_at < ABSENT_S
-        return any(each.is_guest and each.is_connected for each in self._member.state.room.people)
+            return trio.current_time() - self._last_request_at < ABSENT_S + self._schema.game.guest_away_s
+        room = self._member.state.room
+        return any(each.is_guest and (each.is_connected or room.is_away(each)) for each in room.people)
 
     async def respond(self, request: Request) -> Response:
         """Answer any request to this member's port."""

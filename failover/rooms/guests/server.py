@@ -255,7 +255,7 @@ async def _keep_awake_for_guests(gateway: Gateway) -> NoReturn:
     """Prevent idle sleep while phones play. A member that serves none of them is still needed for its vote."""
     while True:
         await trio.sleep(AWAKE_POLL_S)
-        if gateway.has_connected_guests():
+        if gateway.has_present_guests():
             with keeping_awake():
-                while gateway.has_connected_guests():  # noqa: ASYNC110  # the answer also depends on the time
+                while gateway.has_present_guests():  # noqa: ASYNC110  # the answer also depends on the time
                     await trio.sleep(AWAKE_POLL_S)

@@ -22,6 +22,7 @@ from failover.rooms import Game, create_room
 class Quiz(Game[int]):
     id = "org.example.awake"
     guests = True
+    guest_away_s = 0
 
     def setup(self, ctx):
         return 0

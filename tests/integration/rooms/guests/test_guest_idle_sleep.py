@@ -1,4 +1,4 @@
-"""A room keeps its computers awake for as long as a phone is connected."""
+"""A room keeps its computers awake for as long as a phone is connected, or has only been locked."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -6,8 +6,11 @@ from contextlib import contextmanager
 import pytest
 import trio
 
+from failover.rooms import Game
 from failover.rooms.guests import server
 from failover.rooms.host.guest_presence import ABSENT_S
+
+AWAY_S = 15
 
 
 @pytest.fixture
@@ -28,8 +31,9 @@ def locks(monkeypatch) -> list[None]:
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
-async def test_every_computer_stays_awake_until_the_last_phone_disconnects(wifi, locks, monkeypatch, is_paused):
+async def test_every_computer_stays_awake_until_the_last_phone_is_gone(wifi, locks, monkeypatch, is_paused):
     monkeypatch.setattr(server, "_is_simulated", lambda surroundings: False)
+    monkeypatch.setattr(Game, "guest_away_s", AWAY_S)
     first, *others = await wifi.screens(3)
     assert not locks
     ann = await wifi.guest(first, "Ann")
@@ -43,6 +47,8 @@ async def test_every_computer_stays_awake_until_the_last_phone_disconnects(wifi,
         bob.is_locked = is_locked
         await trio.sleep(2 * ABSENT_S)
         running = 1 if is_paused else 3
+        assert len(locks) == running
+        await trio.sleep(AWAY_S)
         assert len(locks) == (0 if is_locked else running)
 
 
