@@ -12,6 +12,7 @@ theme: {name: readthedocs, highlightjs: false}   # Pygments highlights code, so 
 plugins: [search]
 markdown_extensions:
   - toc: {permalink: true}
+  - md_in_html
   - codehilite: {css_class: highlight, guess_lang: false}
 validation:
   omitted_files: warn
