@@ -12,6 +12,7 @@ import click
 from demo_game.cli import options as cli_options
 from demo_game.showcase import report as reports
 from demo_game.showcase.figures import Figures
+from demo_game.showcase.players import STOPPED_EARLY
 from demo_game.showcase.showcase import ShowcaseConfig, run
 from demo_game.window import start
 from demo_game.window.showcase.window_display import NoWindow
@@ -99,11 +100,17 @@ def showcase(
     if json_file is not None and str(json_file) != "-":
         json_file.write_text(text + "\n", encoding="utf-8")
     wants_json = plain or json_file is not None or not _is_terminal()
-    click.echo(text if wants_json or figures.complaints else figures.summary())
+    complaints = figures.complaints
+    if wants_json:
+        click.echo(text)
+    elif STOPPED_EARLY in complaints:
+        complaints = [STOPPED_EARLY]  # the checks assume a finished run
+    else:
+        click.echo(text if complaints else figures.summary())
     if figures.folder is not None:
         click.echo(f"The players' data folders are in {figures.folder}", err=True)
-    if figures.complaints:
-        raise click.ClickException("; ".join(figures.complaints))
+    if complaints:
+        raise click.ClickException("; ".join(complaints))
 
 
 def _is_terminal() -> bool:

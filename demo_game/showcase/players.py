@@ -32,6 +32,7 @@ The timeout is generous because a first run is slow. Python has to compile every
 scanner also reads every module.
 """
 _QUIT_S_MAX = 10.0
+STOPPED_EARLY = "the showcase was stopped early"
 
 
 class ShowcaseFailed(Exception):
@@ -392,7 +393,7 @@ class Players:
             if (value := seen()) is not None:
                 return value
             if self.stop.is_set():
-                raise ShowcaseFailed("the showcase was stopped early")
+                raise ShowcaseFailed(STOPPED_EARLY)
             for name, code in self._died():
                 raise ShowcaseFailed(f"{name} exited with status {code}")
             if time.monotonic() > deadline:

@@ -42,5 +42,10 @@ def test_a_pipe_and_the_flags_for_programs_get_json(output_of):
     assert output_of(figures, "--plain") == figures.json()
 
 
+def test_an_interrupted_run_reports_only_that(output_of):
+    figures = Figures(complaints=["the showcase was stopped early", "Ada exited with status -15"])
+    assert output_of(figures) == "Error: the showcase was stopped early"
+
+
 def test_a_failed_run_claims_no_success(output_of):
     assert "survived" not in output_of(Figures(FAILOVERS, complaints=["a move was lost"]))
