@@ -532,6 +532,11 @@ class _Compiler:
             return cbor2.CBORTag(_TUPLE_TAG, tuple(_convert_items(convert, value, depth)))
         elif kind is set:
             return cbor2.CBORTag(_SET_TAG, tuple(sorted(_convert_items(convert, value, depth), key=encode)))
+        if kind.__name__ == "ScancodeWrapper":  # a tuple, but no annotation can store it
+            raise Mismatch(
+                "is pygame's whole keyboard, which cannot be stored; pick the keys that the game uses, as in "
+                "{key: keys[key] for key in (pygame.K_UP, pygame.K_DOWN)}"
+            )
         if dataclasses.is_dataclass(value) or isinstance(value, enum.Enum | tuple | dict | deque | frozenset):
             raise NeedsAnnotation(
                 f"is a {kind.__name__}, which can be stored only where an annotation names that type",

@@ -50,6 +50,12 @@ def test_a_faulty_live_value_is_explained(game, value, message):
         LocalRoom(game, TWO).publish(0, value)
 
 
+def test_publishing_the_whole_keyboard_suggests_what_works():
+    pygame = pytest.importorskip("pygame")
+    with pytest.raises(UsageError, match="pick the keys that the game uses"):
+        LocalRoom(Diary, TWO).publish(0, pygame.key.ScancodeWrapper([False] * 512))
+
+
 def test_only_connected_players_have_a_live_value():
     room = LocalRoom(Diary, [*TWO, "Cyn"])
     room.publish(0, (1, 2))
