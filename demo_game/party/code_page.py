@@ -10,8 +10,8 @@ import re
 
 GARBLED_SHARE = 0.25
 """The share of the non-ASCII lines that must look wrong, so that a typo or an odd name does not refuse a file."""
-_SIMILAR_CODE_PAGES = ("cp1254", "cp1250", "cp1257")
-"""Turkish, Central European and Baltic. The one that differs least from Windows-1252 comes first."""
+_SIMILAR_CODE_PAGES = ("cp1250", "cp1254", "cp1257")
+"""Central European, Turkish and Baltic, in order of priority."""
 _ALPHABETS = {
     "Catalan and Italian": "àçèéìíîïòóùúü",
     "Danish, Norwegian and Swedish": "åäæéöøü",
