@@ -20,7 +20,8 @@ log = logging.getLogger("failover")
 
 NAME = "failover"
 REASON = "A game is in progress"
-TIMEOUT_S = 2.0
+TIMEOUT_S = 25.0
+"""The usual timeout of D-Bus. A failed request is not retried, so a busy computer must have time to answer."""
 ES_CONTINUOUS = 0x80000000
 ES_SYSTEM_REQUIRED = 0x1
 ES_DISPLAY_REQUIRED = 0x2
@@ -91,7 +92,7 @@ def _screen_saver() -> Iterator[None]:
     call = new_method_call(
         DBusAddress("/org/freedesktop/ScreenSaver", name, name), "Inhibit", "ss", (NAME, REASON)
     )
-    with open_dbus_connection("SESSION") as bus:
+    with open_dbus_connection("SESSION", auth_timeout=TIMEOUT_S) as bus:
         unwrap_msg(bus.send_and_get_reply(call, timeout=TIMEOUT_S))
         inherited_files.close_on_fork(bus.sock.fileno())
         yield
@@ -109,7 +110,7 @@ def _logind() -> Iterator[None]:
 
     manager = DBusAddress("/org/freedesktop/login1", "org.freedesktop.login1", "org.freedesktop.login1.Manager")
     call = new_method_call(manager, "Inhibit", "ssss", ("idle", NAME, REASON, "block"))
-    with open_dbus_connection("SYSTEM", enable_fds=True) as bus:
+    with open_dbus_connection("SYSTEM", enable_fds=True, auth_timeout=TIMEOUT_S) as bus:
         (lock,) = unwrap_msg(bus.send_and_get_reply(call, timeout=TIMEOUT_S))
     with ExitStack() as held:
         hold_inhibitor(lock.to_raw_fd(), held)

@@ -8,6 +8,7 @@ import sys
 import httpx
 import pytest
 
+from failover.node.hosting import keep_awake
 from tests.support.waiting import DEADLINE_S, wait_for
 
 if sys.platform != "linux":
@@ -16,7 +17,6 @@ if sys.platform != "linux":
 from tests.support.logind import MockLogind, private_bus
 
 GAME = """
-import subprocess, sys
 from failover.rooms import Game, create_room
 
 class Quiz(Game[int]):
@@ -32,8 +32,7 @@ with create_room(Quiz, name="TV", bind="127.0.0.1", guest_bind="127.0.0.1", gues
         room.poll(0.1)
     print(room.url, flush=True)
     input()
-    child = subprocess.Popen(["cat"], close_fds=False)  # must not inherit the lock
-child.wait()
+input()
 """
 
 
@@ -42,7 +41,7 @@ def test_the_idle_lock_is_released_with_the_last_phone_and_with_the_room(require
     with (
         private_bus() as (address, _),
         MockLogind(address) as logind,
-        httpx.Client(timeout=DEADLINE_S, trust_env=False) as phone,
+        httpx.Client(timeout=DEADLINE_S, trust_env=False, headers={"connection": "close"}) as phone,
         subprocess.Popen(
             [sys.executable, "-c", GAME],
             env=os.environ | {"DBUS_SYSTEM_BUS_ADDRESS": address, "XDG_DATA_HOME": str(tmp_path)},
@@ -68,3 +67,15 @@ def test_the_idle_lock_is_released_with_the_last_phone_and_with_the_room(require
         print(file=game.stdin, flush=True)
         wait_for(lambda: logind.inhibitors() == 0, "the release after the room has closed")
         assert game.poll() is None
+        print(file=game.stdin, flush=True)
+
+
+def test_a_child_process_does_not_keep_the_idle_lock(require, monkeypatch):
+    require(shutil.which("dbus-daemon") is not None, "dbus-daemon is not installed")
+    with private_bus() as (address, _), MockLogind(address) as logind:
+        monkeypatch.setenv("DBUS_SYSTEM_BUS_ADDRESS", address)
+        with keep_awake._logind():
+            wait_for(logind.inhibitors, "the idle lock")
+            child = subprocess.Popen(["cat"], stdin=subprocess.PIPE, close_fds=False)
+        with child:
+            wait_for(lambda: logind.inhibitors() == 0, "the release of the idle lock")
