@@ -21,7 +21,7 @@ from pathlib import Path
 from demo_game.play.host_change_text import NO_REROLL
 from demo_game.showcase.display import Display, TextDisplay
 from demo_game.showcase.figures import Departure, Failover, Figures
-from demo_game.showcase.players import START_S_MAX, Area, Players, ShowcaseFailed, Speed
+from demo_game.showcase.players import START_S_MAX, STOPPED_EARLY, Area, Players, ShowcaseFailed, Speed
 from demo_game.showcase.reaper import FOLDER_PREFIX, reaping
 from demo_game.showcase.verdict import gap_ms, judge
 from demo_game.table.table import Phase
@@ -157,7 +157,7 @@ def run(
         except ShowcaseFailed as error:
             figures.complaints.append(str(error))
         except KeyboardInterrupt:
-            figures.complaints.append("interrupted")
+            figures.complaints.append(STOPPED_EARLY)
         finally:
             players.end()
     _judge(players, figures)
