@@ -1,64 +1,101 @@
 """Records the README's animation: `python -m tests.tools.animation FILE.gif`.
 
-Three real Hexhold windows play on a virtual display, and the host is killed. The frames are captured in real time,
+Three real Bumpers windows play on a virtual display, and the host is killed. The frames are captured in real time,
 so run this on an idle computer.
 """
 
 from __future__ import annotations
 
+import os
 import sys
 import tempfile
 import time
+from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
 
 from PIL import Image, ImageDraw, ImageFont, ImageGrab
 
+from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
-from tests.system.ui.support.screen import Screen, Window, screen
+from tests.system.processes.support.example_runner import Terminals
+from tests.system.ui.support.screen import Display
 
-SIZE = (960, 540)
-FRAME_S = 0.2
-BEFORE_S, AFTER_S = 3.0, 5.0
-PLAY = ("--auto", "--anim", "fast", "--pace", "0.9", "--bind", "127.0.0.1", "--relay=")
-TILES = {"Chloé": (0, 0, 720, 405), "Ada": (724, 0, 356, 200), "Björn": (724, 205, 356, 200)}
+Box = tuple[int, int, int, int]
+
+SIZE = (960, 615)
+FRAME_S = 0.06
+WARM_UP_S = 4.0
+BEFORE_S = 3.0
+AFTER_S = 4.0
+TILES = {"Ada": (644, 0, 317, 203), "Ben": (644, 207, 317, 203), "Cyn": (0, 0, 640, 410)}
 """The position and size of each player's window in the animation. Ada is the first host."""
-CANVAS = (1080, 405)
+CANVAS = (961, 410)
 FONT = "DejaVuSans-Bold.ttf"
 
+AUTOPILOT = f"""
+import sys
+sys.path.insert(0, {str(ROOT / "docs" / "examples" / "bumpers")!r})
+import drawing, window
 
-def start_game(shown: Screen) -> dict[str, Window]:
-    """Open the three windows, and wait until the game is in progress."""
-    ada = shown.open("Ada", "host", "--players", "3", "--map", "small", *PLAY)
-    ticket = wait_for(
-        lambda: next((r["ticket"] for r in ada.journal() if r["kind"] == "ticket"), None), "a ticket"
-    )
-    windows = {"Ada": ada} | {name: shown.open(name, "join", ticket, *PLAY) for name in ("Björn", "Chloé")}
-    # Start right after Ada's turn. If she were killed before it, the others would wait for her to reconnect.
-    ada.sees_words("Your turn")
-    ada.sees_words("Not your turn")
-    return windows
+def chase_nearest_ball(room):
+    if room.view is None or room.seat not in room.view.cars:
+        return 0, 0
+    offsets = [ball.position - room.view.cars[room.seat].position for ball in room.view.balls]
+    x, y = min(offsets, key=lambda offset: offset.length())
+    return round(x), round(y)
 
+def play(room, screen, play=window.play):
+    drawing.held_direction = lambda: chase_nearest_ball(room)
+    if room.phase == "lobby":
+        room.ready()
+    play(room, screen)
 
-def capture(windows: dict[str, Window], seconds: float) -> list[tuple[float, Image.Image]]:
-    """Return frames with their capture times. A window that has closed is drawn as a dark tile."""
-    places = {name: _place(window) for name, window in windows.items() if window.process.poll() is None}
-    frames, end = [], time.monotonic() + seconds
-    while (now := time.monotonic()) < end:
-        desktop = ImageGrab.grab(xdisplay=windows["Ada"].display.name)
-        frame = Image.new("RGB", CANVAS, "white")
-        for name, (x, y, width, height) in TILES.items():
-            tile = desktop.crop(places[name]).resize((width, height)) if name in places else None
-            frame.paste(tile or _killed(name, (width, height)), (x, y))
-        frames.append((now, frame))
-        time.sleep(max(0.0, now + FRAME_S - time.monotonic()))  # paces the frames
-    return frames
+window.play = play
+window.main(*sys.argv[1:])
+"""
 
 
-def _place(window: Window) -> tuple[int, int, int, int]:
-    fields = window.display.run("xwininfo", "-id", window.id).splitlines()
+def find_window(display: Display, pid: int) -> Box:
+    """Wait for a player's window, and return its place on the display."""
+    search = ("xdotool", "search", "--onlyvisible", "--pid", str(pid))
+    window = wait_for(lambda: display.run(*search).strip(), "a window")
+    fields = display.run("xwininfo", "-id", window).splitlines()
     x, y = (int(line.split()[-1]) for line in fields if "Absolute upper-left" in line)
     return x, y, x + SIZE[0], y + SIZE[1]
+
+
+def start_players(game: Terminals, display: Display) -> dict[str, Box]:
+    """Open the windows side by side, and return their places."""
+    places = {}
+    code = []
+    for number, (name, position) in enumerate(zip(TILES, ("10,50", "1000,50", "10,750"), strict=True)):
+        os.environ["SDL_VIDEO_WINDOW_POS"] = position
+        game.start(name, *code)
+        code = [game.expect(number, r"Room code: (\S+)")[1]]
+        places[name] = find_window(display, game.running[number].pid)
+    return places
+
+
+def capture(display: Display, places: dict[str, Box], seconds: float) -> dict[float, dict[str, Image.Image]]:
+    """Return screenshots of the players' windows, by capture time."""
+    screenshots = {}
+    end = time.monotonic() + seconds
+    while (now := time.monotonic()) < end:
+        desktop = ImageGrab.grab(xdisplay=display.name)
+        screenshots[now] = {name: desktop.crop(place) for name, place in places.items()}
+        time.sleep(max(0.0, now + FRAME_S - time.monotonic()))  # paces the frames
+    return screenshots
+
+
+def compose(windows: dict[str, Image.Image]) -> Image.Image:
+    """Return one frame. A player without a window is drawn as a dark tile."""
+    frame = Image.new("RGB", CANVAS, "white")
+    for name, (x, y, width, height) in TILES.items():
+        size = (width, height)
+        tile = windows[name].resize(size) if name in windows else _killed(name, size)
+        frame.paste(tile, (x, y))
+    return frame
 
 
 def _killed(name: str, size: tuple[int, int]) -> Image.Image:
@@ -75,19 +112,27 @@ def save(frames: list[tuple[float, Image.Image]], path: Path) -> None:
     strip = Image.new("RGB", (CANVAS[0], CANVAS[1] * len(samples)))
     for number, image in enumerate(samples):
         strip.paste(image, (0, CANVAS[1] * number))
-    palette = strip.quantize(127, Image.Quantize.MAXCOVERAGE, kmeans=3)
+    palette = strip.quantize(255, Image.Quantize.MAXCOVERAGE, kmeans=3)
     first, *rest = (image.quantize(palette=palette, dither=Image.Dither.NONE) for image in images)
-    durations = [1000 * (later - earlier) for earlier, later in pairwise(times)] + [1000]
+    durations = [1000 * (later - earlier) for earlier, later in pairwise(times)] + [1000 * FRAME_S]
     first.save(path, save_all=True, append_images=rest, duration=durations, loop=0, optimize=True)
 
 
 def main(path: Path) -> None:
-    with tempfile.TemporaryDirectory() as folder, screen(Path(folder)) as shown:
-        windows = start_game(shown)
-        frames = capture(windows, BEFORE_S)
-        windows["Ada"].kill()
-        frames += capture(windows, AFTER_S)
-    save(frames, path)
+    with tempfile.TemporaryDirectory() as folder, closing(Display()) as display:
+        os.environ.update(
+            DISPLAY=display.name, FAILOVER_ROOMS=folder, PYTHONUNBUFFERED="1", SDL_FRAMEBUFFER_ACCELERATION="0"
+        )
+        script = Path(folder) / "autopilot.py"
+        script.write_text(AUTOPILOT, encoding="utf-8")
+        with closing(Terminals(script)) as game:
+            places = start_players(game, display)
+            capture(display, places, WARM_UP_S)
+            screenshots = capture(display, places, BEFORE_S)
+            game.running[0].kill()
+            del places["Ada"]
+            screenshots |= capture(display, places, AFTER_S)
+    save([(at, compose(windows)) for at, windows in screenshots.items()], path)
 
 
 if __name__ == "__main__":
