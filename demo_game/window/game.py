@@ -91,7 +91,6 @@ class Game:
         self._last_client: Client | None = None
         """The latest client, which may still be closing."""
         self._summary: object = None
-        self._before_toasts = 0
         self.screen: Screen = Screen()
 
     # --- called by screens; see `screen.ScreenContext` ---

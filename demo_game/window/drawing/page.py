@@ -14,14 +14,11 @@ from bisect import bisect_left
 from dataclasses import dataclass, field
 
 from demo_game.rules.palette import (
-    AMBER,
     BACKGROUND,
     CARD,
-    GREEN,
     LEAF,
     QUIET,
     RAISED,
-    RED,
     ROW,
     TEXT,
     WHITE,
@@ -370,6 +367,3 @@ class Page:
     def box_of(self, name: str) -> Box | None:
         """Return the bounds of the named clickable area, or None if this frame has no such area."""
         return next((target.box for target in self.targets if target.name == name), None)
-
-
-TONES: dict[str, Colour] = {"silent": AMBER, "moved": GREEN, "alone": RED}

@@ -10,7 +10,6 @@ from demo_game.window.screens.screen import Screen, ScreenContext
 class Card(Screen):
     """A centered modal dialog with a heading. Esc closes it."""
 
-    is_overlay = True
     size = (760.0, 560.0)
     heading = ""
 

@@ -52,7 +52,6 @@ class Lobby(Screen):
         super().__init__()
         self._context = context
         self._skill = Skill.MEDIUM
-        self._shows_ticket = False
         self._chat = ChatBox(context)
         self.fields = {"chat": Field(length_max=200)}
         here = context.client.config.data.absolute() if context.client is not None else None

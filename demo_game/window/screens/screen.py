@@ -22,7 +22,6 @@ class Screen:
 
     name = "scene"
     """A name for the screen, which `Game` and tests use to tell which screen is showing."""
-    is_overlay = False
     shows_toasts = False
     """True if the screen draws toast messages itself. Otherwise `Game` draws them on top of the screen."""
 
