@@ -138,7 +138,3 @@ class Codec:
             return decode(array)
         except (AssertionError, ValueError) as error:
             raise MalformedBytes(f"kind {array[0]}: {error}") from None
-
-    def knows(self, value: object) -> bool:
-        """Return whether the type of `value` is registered with this codec."""
-        return type(value) in self._encoders

@@ -265,7 +265,6 @@ def test_kinds_and_classes_map_one_to_one():
         Codec({0: Inner})
     with pytest.raises(KeyError):
         CODEC.encode(Inner(1))
-    assert WIDE.knows(Inner(1)) and not CODEC.knows(Inner(1))
 
 
 def decode_until_error(decoded):
