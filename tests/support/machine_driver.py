@@ -36,7 +36,3 @@ def copied(machine: failover.StateMachine, make: Callable[[], failover.StateMach
     other = make()
     other.restore(data[at : at + cut] for at in range(0, len(data), cut))
     return other
-
-
-def digest_of_copy(machine: failover.StateMachine, make: Callable[[], failover.StateMachine]) -> bytes:
-    return copied(machine, make).digest()

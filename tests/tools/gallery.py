@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from demo_game.window.main import GameWindow
 
 SIZES = ((1280, 720), (960, 540))
-NOW = 1_000.0
 
 
 def drawn(size: tuple[int, int], only: str = "") -> Iterator[tuple[str, GameWindow]]:

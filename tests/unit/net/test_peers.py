@@ -5,11 +5,8 @@ import itertools
 import pytest
 
 from failover.net.addresses import Address
-from failover.net.peer.timings import NetTimings
 from failover.net.secrets import Secrets
 from tests.unit.net.support.memory_network import CODEC, SECRETS, Network, append, meet, notice, pair
-
-TIMINGS = NetTimings()
 
 
 def talk(network, alice, bob, seconds, every=0.1):

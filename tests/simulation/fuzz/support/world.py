@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
+from failover.ids import ClusterId, LogIndex, MemberId, Term
 from failover.messages import JOINER_KINDS, WIRE
 from failover.net import frames
 from failover.net.addresses import Address, short_id
@@ -36,7 +36,6 @@ from failover.raft.messages import CommitNotice
 
 CLUSTER = ClusterId(b"c" * 16)
 SECRETS = Secrets(1, b"p" * 32, b"g" * 32)
-GENERATION = Generation(b"n" * 16)
 INVITE, INVITE_SECRET = b"i" * 16, b"s" * 32
 NOW = 1000.0
 HOME = {

@@ -37,7 +37,6 @@ from failover.settings import Settings
 from failover.state.log_records import ACTIONS, RECORDS
 from failover.storage import record_format as records
 
-HELD_MAX = 1 << 16
 TICKET = Ticket(
     ClusterId(b"c" * 16),
     (Contact(MemberId(b"m" * 32), (Address("192.0.2.1", 7777), Address("2001:db8::1", 7777))),),

@@ -11,7 +11,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
@@ -163,8 +163,3 @@ def udp_socket(namespace: str, address: str = "0.0.0.0", port: int = 0, timeout_
         return made
 
     return call_inside(namespace, make)
-
-
-def close_all(sockets: Iterable[socket.socket]) -> None:
-    for each in sockets:
-        each.close()

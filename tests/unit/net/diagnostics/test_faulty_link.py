@@ -5,7 +5,6 @@ import statistics
 
 import pytest
 import trio
-from trio.testing import MockClock
 
 from failover.net.addresses import Address
 from failover.net.diagnostics.faulty_link import WAITING_MAX, FaultyLink, SeededRandom
@@ -132,10 +131,6 @@ class Wire:
         self.closed = True
 
     local_addresses = (HERE,)
-
-
-def in_virtual_time(main, **options):
-    return trio.run(main, clock=MockClock(autojump_threshold=0), instruments=options.get("instruments", ()))
 
 
 async def reader(transport, found):

@@ -9,7 +9,6 @@ from itertools import permutations
 from failover.testing import ANY_REPLY, History, Model, Operation, Outcome
 
 UNKNOWN, REFUSED, SILENT = Outcome.UNKNOWN, Outcome.REFUSED, Outcome.UNANSWERED
-INTERNAL = object()
 
 
 @dataclass(frozen=True)
