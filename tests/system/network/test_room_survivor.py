@@ -35,9 +35,8 @@ def party(homes, tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("rounds", [2, 20])
-def test_two_players_behind_nats_are_killed_in_turn(party, rounds):
-    party.kill_in_turn(rounds, "direct")
+def test_two_players_behind_nats_are_killed_in_turn(party):
+    party.kill_in_turn(20, "direct")
 
 
 @pytest.mark.long

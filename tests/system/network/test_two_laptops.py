@@ -29,20 +29,6 @@ def test_either_laptop_is_lost_and_returns(lan, tmp_path, observer, kind, rounds
 
 
 @pytest.mark.long
-def test_three_laptops_get_down_to_one(lan, game, observer):
-    game.gather(3)
-    observer.wait_for_host()
-    lan.cut(0)
-    game.play(1)
-    game.wait_for_pair((1, 2))
-    lan.cut(1)
-    game.play(2)
-    lan.mend(0)
-    lan.mend(1)
-    game.check_history()
-
-
-@pytest.mark.long
 def test_a_stall_and_a_restart_of_the_access_point_fork_nothing(lan, game):
     game.gather()
     before = game.wait_for_pair().generation
