@@ -296,21 +296,6 @@ def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(termi
     assert shared_state(game, survivors).startswith(before[:-1])
 
 
-@pytest.fixture
-def start_old(tmp_path, monkeypatch, release, require):
-    """Return a function that starts a program with the library of the commit `release`."""
-    archive = subprocess.run(["git", "archive", release, "failover"], cwd=ROOT, capture_output=True, check=False)
-    require(archive.returncode == 0, "needs the Git history; run `git fetch --unshallow`")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
-
-    def start(game, *arguments):
-        with monkeypatch.context() as patch:
-            patch.setenv("PYTHONPATH", str(tmp_path))
-            game.start(*arguments)
-
-    return start
-
-
 @pytest.mark.parametrize(
     ("release", "late_join"),
     [
