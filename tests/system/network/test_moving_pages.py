@@ -84,11 +84,13 @@ def released_page(require, tmp_path_factory):
     return extract(RELEASE, tmp_path_factory.mktemp("released")) / "failover/rooms/guests/web"
 
 
+@pytest.mark.long
 def test_a_page_written_for_the_released_client_works_with_the_current_one(play, released_page):
     (released_page / "failover.js").unlink()
     play(kill_and_reload, ENGINES, page=str(released_page))
 
 
+@pytest.mark.long
 def test_the_released_client_works_with_the_current_gateway(play, released_page):
     """Only in Chromium, because the released client cannot move its page in WebKit."""
     play(kill_and_reload, ["chromium"], library_page=str(released_page))

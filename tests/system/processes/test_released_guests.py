@@ -24,6 +24,7 @@ def post(laptop, path, phone, **body):
     return httpx.post(f"{origin}/api/{path}", json=body, timeout=DEADLINE_S, trust_env=False)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("release", ["454c94c2"])
 def test_a_released_gateway_needs_approval_too_and_a_released_host_keeps_the_new_fields(tmp_path, released):
     with screen(tmp_path, "New") as new:

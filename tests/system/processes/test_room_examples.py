@@ -299,8 +299,12 @@ def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(termi
 @pytest.mark.parametrize(
     ("release", "late_join"),
     [
-        ("b3402e4a", "Refused: .*older failover library than this room. You must update."),
-        ("454c94c2", "Room code"),
+        pytest.param(
+            "b3402e4a",
+            "Refused: .*older failover library than this room. You must update.",
+            marks=pytest.mark.long,
+        ),
+        pytest.param("454c94c2", "Room code", marks=pytest.mark.long),
         ("a41e69a5", "Room code"),
     ],
     ids=["0.2.0", "0.3.0", "0.4.0"],
@@ -393,6 +397,7 @@ with (join_room if code else create_room)(Cards, *code, name=name, bind="127.0.0
 """.replace("RULES", repr(str(ROOT / "tests" / "unit" / "api" / "programs" / "make_guest_rooms.py")))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("release", ["454c94c2"])
 def test_the_names_in_a_room_survive_a_host_with_the_released_library(terminals, start_old):
     game = terminals(CARDS)
@@ -449,6 +454,7 @@ with (join_room if code else create_room)(Alarm, *code, name=name, bind="127.0.0
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("release", ["454c94c2"])
 def test_a_released_member_skips_the_report_of_a_failed_timer_and_applies_fine_deltas(terminals, start_old):
     game = terminals(ALARM)

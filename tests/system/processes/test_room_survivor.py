@@ -148,7 +148,7 @@ def test_closing_the_lid_of_one_of_two_leaves_the_other_playing(tmp_path, requir
         assert party.alarms() == []
 
 
-@pytest.mark.parametrize("release", ["454c94c2", "a41e69a5"])
+@pytest.mark.parametrize("release", [*long("454c94c2"), "a41e69a5"])
 @pytest.mark.parametrize("victim", ["Ada", *long("Ben")], ids=["released", "current"])
 def test_a_room_of_two_survives_a_kill_if_one_has_a_released_library_that_can(tmp_path, released, victim):
     def launch(program, options):
@@ -162,8 +162,9 @@ def test_a_room_of_two_survives_a_kill_if_one_has_a_released_library_that_can(tm
         assert party.alarms() == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("release", ["b3402e4a"])
-@pytest.mark.parametrize("victim", ["Ada", *long("Ben")], ids=["released", "current"])
+@pytest.mark.parametrize("victim", ["Ada", "Ben"], ids=["released", "current"])
 def test_a_kill_pauses_a_room_of_two_if_one_has_the_released_library(tmp_path, released, victim):
     """Ada has the released library. She creates the room, because a current room would not admit her."""
 

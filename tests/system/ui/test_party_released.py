@@ -131,6 +131,7 @@ def test_a_game_that_the_release_has_saved_is_resumed(launch, released):
     assert phones[0].state()["view"]["prompt"] == prompt
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_host_released", [True, False])
 def test_either_screen_can_host_and_the_other_takes_over(launch, released, is_host_released):
     roots = [released, ROOT] if is_host_released else [ROOT, released]
