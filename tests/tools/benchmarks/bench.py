@@ -37,6 +37,7 @@ class Sizes:
     http_s: int = 5
     grown_commits: int = 300_000
     room_moves: int = 20_000
+    object_rounds: int = 21
     stored_entries: int = 1_000_000
     state_bytes: int = 64 << 20
     rival_latencies: int = 50
@@ -63,6 +64,7 @@ class Sizes:
             http_s=1,
             grown_commits=20_000,
             room_moves=200,
+            object_rounds=1,
             stored_entries=20_000,
             state_bytes=1 << 20,
             rival_latencies=5,

@@ -24,7 +24,7 @@ from tests.tools.benchmarks.report import Row, at_least, at_most
 MEMBERS = tuple(MemberId(name) for name in (b"a", b"b", b"c"))
 MEMBERSHIP = Membership(frozenset(MEMBERS))
 COMMAND = bytes(ENTRY_SIZE)
-SHORT, LONG = 1_000, 1_000_000
+SHORT = 1_000
 GROWTH_MAX = 2.0
 """The largest acceptable slowdown of an operation when the log is a thousand times longer.
 
@@ -135,13 +135,14 @@ def _founding() -> Entry:
 
 def log_length(bench: Bench) -> list[Row]:
     """Compare the cost of each core operation with a thousand and with a million log entries."""
-    bench.say(f"Raft core only: operation costs with {SHORT:,} and {LONG:,} log entries")
+    longest = bench.sizes.stored_entries
+    bench.say(f"Raft core only: operation costs with {SHORT:,} and {longest:,} log entries")
     costs: dict[str, list[float]] = {}
-    for length in (SHORT, LONG):
+    for length in (SHORT, longest):
         for name, value in _costs(length).items():
             costs.setdefault(name, []).append(value)
     return [
-        Row(name=f"core: {name}, {LONG:,} vs. {SHORT:,} log entries", value=max(long, 1.0) / max(short, 1.0),
+        Row(name=f"core: {name}, {longest:,} vs. {SHORT:,} log entries", value=max(long, 1.0) / max(short, 1.0),
             unit="times", goal=at_most(GROWTH_MAX), peers={"short_us": short, "long_us": long})
         for name, (short, long) in costs.items()
     ]  # fmt: skip

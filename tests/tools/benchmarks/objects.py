@@ -14,7 +14,6 @@ from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.report import Row, at_most
 from tests.tools.benchmarks.rooms import Strategy, Unit
 
-ROUNDS = 21
 RATIO_GOALS = {2_000: at_most(1.0), 100_000: at_most(1.5), 1_000_000: None}
 
 
@@ -68,7 +67,7 @@ def objects(bench: Bench) -> list[Row]:
     bench.say("objects: state_types against annotations")
     pairs = {size: [_Host(Strategy, size), _Host(Ordinary, size)] for size in RATIO_GOALS}
     samples = {size: [] for size in pairs}
-    for _ in range(ROUNDS):
+    for _ in range(bench.sizes.object_rounds):
         for size, hosts in pairs.items():
             samples[size].append([host.time_moves(max(3, 400_000 // size)) for host in hosts])
     rows = []
