@@ -7,7 +7,7 @@ belongs to the drawing code once it holds an image, or has changed between two c
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
 from failover.rooms.objects.catalog import Catalog
@@ -29,6 +29,8 @@ class Constants:
         """The contents at the start or the end of the latest call, for the constants that are watched."""
         self._used: set[int] = set()
         """The constants that have been in a state. The rules may change the others, such as a `CAMERA`."""
+        self._checked: set[int] = set()
+        """The constants in the result of the current call."""
         self._drawing: set[Place] = set()
         for value in catalog.named.values():
             if id(value) in catalog.constants and id(value) not in self._original:
@@ -41,20 +43,30 @@ class Constants:
     def watching(self) -> Iterator[None]:
         """Surround a call and the encoding of its result. If it fails, its changes to constants are undone."""
         self._note_drawing()
+        self._checked = set()
         try:
             yield
         except BaseException:
             self._restore()
             raise
         finally:
-            for key in self._latest.keys() - self._used:
-                self._refresh(key)
+            # A change that is not recorded now would be attributed to the drawing code, for the whole class.
+            for key in self._latest.keys() - self._checked:
+                previous = self._latest[key]
+                current = self._refresh(key)
+                if key in self._used and previous.changes(current) - self._drawing:
+                    self._used.discard(key)  # it has left the state, and a later failure must not undo this call
+
+    def mark_used(self, objects: Iterable[object]) -> None:
+        """Record the constants in a loaded state, so that a failure of even the first call restores them."""
+        self._used |= self._original.keys() & map(id, objects)
 
     def check(self, constant: object) -> None:
         """Raise Mismatch if the rules have changed a constant in the state."""
         if id(constant) not in self._original:
             return
         self._used.add(id(constant))
+        self._checked.add(id(constant))
         if self._has_changed(id(constant)):
             raise Mismatch(
                 f"is the constant {self._catalog.name_of(constant)}, which is stored by name, but has changed; "

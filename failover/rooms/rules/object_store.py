@@ -329,6 +329,9 @@ class ObjectStore:
         discarded = self._discarded.pop(id(room.game), None)
         static = self._reusable_static(discarded.numbering) if discarded else None
         loaded = self._read(room.game, resolver=self._resolver(room), static=static)
+        for section in loaded.sections:
+            if section is not static:
+                self._constants.mark_used(section.objects)
         if self.clocked and not self._has_checked_times:
             self._has_checked_times = True
             warn_of_saved_times(values_in_untrusted(room.game), self._notices)

@@ -8,8 +8,9 @@ import pygame
 import pytest
 
 from failover import UsageError
-from failover.rooms import LocalRoom, stored, transient
+from failover.rooms import LocalRoom, static, stored, transient
 from failover.rooms.objects.snapshots import Snapshot
+from failover.rooms.rules.schema import schema_of
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.graphs import game_of, module_of
 
@@ -193,6 +194,24 @@ def test_the_rules_cannot_change_a_constant_before_it_enters_the_state(model):
     host = Driver(game_of(model))
     assert host.move("run", code="WATER.price = 5") is None
     assert "has changed" in host.move("run", code="world.bag.append(WATER)")
+
+
+def test_a_change_to_a_constant_that_leaves_the_state_excuses_no_other(model):
+    host = Driver(game_of(model))
+    assert host.move("run", code="world.bag.append(WATER)") is None
+    assert host.move("run", code="world.bag.pop().price = 5") is None
+    assert "has changed" in host.move("run", code="GRASS.price = 5")
+    assert (model.GRASS.price, model.WATER.price) == (0, 5)
+
+
+@pytest.mark.parametrize("is_static", [False, True])
+def test_a_new_hosts_first_move_leaves_the_constants_unchanged_if_it_fails(model, is_static):
+    entries = [static(model.World, "bag")] * is_static
+    room = play(model, entries=entries)._room
+    store = schema_of(game_of(model, *entries)).state
+    with pytest.raises(ZeroDivisionError):
+        store.edit(room, lambda world: exec("GRASS.price = 5; 1 / 0", vars(model)))
+    assert model.GRASS.price == 0
 
 
 def test_a_test_reports_a_change_to_an_attribute_that_the_drawing_code_also_changes(model):
