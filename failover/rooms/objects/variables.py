@@ -119,6 +119,7 @@ class StoredVariables:
                 yield
                 whole.variables = self.current() | unused
             finally:
+                self._redirect_aliases(self.current(), own)  # the rules may have rebound both names
                 self._assign(own)
                 self._redirect_aliases(given, own)
 

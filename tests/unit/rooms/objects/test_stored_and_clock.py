@@ -2,6 +2,7 @@
 
 import datetime
 import time
+from contextlib import suppress
 from functools import partial
 
 import pytest
@@ -104,6 +105,18 @@ def test_a_module_that_has_imported_a_stored_list_sees_the_same_one(model, monke
     assert (room.state.seen, model.radar.flying) == (1, [])
     with pytest.warns(match=r'add stored\(radar, "flying"\)'):
         run("radar.flying = [1]")
+
+
+@pytest.mark.parametrize(("ending", "expected"), [("pass", 1), ("1 / 0", 2)])
+def test_an_import_that_is_rebound_together_with_its_stored_list_still_follows_it(
+    model, monkeypatch, ending, expected
+):
+    model.radar = module_of(monkeypatch, "from model import flying", "radar")
+    room, run = local(shooter(model))
+    with suppress(ZeroDivisionError):
+        run(f"import model; radar.flying = model.flying = []; {ending}")
+    run("radar.flying.append(1); world.seen = len(flying)")
+    assert (room.state.seen, model.radar.flying) == (expected, [])
 
 
 def test_a_whole_modules_variables_may_differ_between_runs(model, caplog):
