@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import trio
 
-from failover import Member, MemberId, MemberPresence
+from failover import Member, MemberId, MemberPresence, Refused
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.link import Link
 from failover.rooms.player.requests import send_command
@@ -13,6 +13,9 @@ from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 
 CODE_WAIT_S = 2.0
+PROMOTION_WAIT_S = 10.0
+"""How long kicking the only voter waits for another member to get a vote, which usually takes under a second."""
+RETRY_S = 0.25
 
 
 def find_player(room: RoomState, target: int | str | Player, me: bytes) -> Player | None:
@@ -46,7 +49,7 @@ async def remove_member(link: Link, target: bytes, member: Member[RoomView]) -> 
         outcome = await send_command(member, Ban(target))
         if outcome.error:
             raise InvalidMove(outcome.error)
-    await member.remove(MemberId(target))
+    await _remove(member, MemberId(target))
     if member.state.room.public_id:  # the person may have received the guest code that the ban created
         await send_command(member, Ban(target))
 
@@ -57,3 +60,18 @@ async def remove_member(link: Link, target: bytes, member: Member[RoomView]) -> 
     await link.notifier.wait_until(is_gone)
     with trio.move_on_after(CODE_WAIT_S):
         await link.notifier.wait_until(lambda: link.invitation.code_or_ticket != revoked)
+
+
+async def _remove(member: Member[RoomView], target: MemberId) -> None:
+    """Retry a refusal, which means that the target is the only voter, or has just left or been removed."""
+    deadline = trio.current_time() + PROMOTION_WAIT_S
+    while True:
+        try:
+            await member.remove(target)
+            return
+        except Refused as error:
+            if all(each.id != target for each in member.members):
+                return
+            if trio.current_time() >= deadline:
+                raise Refused("No other computer can take over from the host yet. Try again later.") from error
+        await trio.sleep(RETRY_S)

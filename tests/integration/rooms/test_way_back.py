@@ -383,6 +383,22 @@ async def test_a_saved_room_that_cannot_be_archived_is_kept(party, monkeypatch, 
     assert not again.room.is_closed and kept.path.exists() and "the disk is full" in caplog.text
 
 
+async def test_an_owner_who_has_just_returned_can_kick_the_host(party):
+    ada, ben = await party.match(Evening, TWO)
+    await ada.close()
+    await trio.sleep(2)
+    ada = await party.open(Evening, "Ada", ben.room.code)
+    await ada.room.kick("Ben")
+    await ben.until(lambda room: room.is_closed)
+    assert notices(ben) == "You were removed from the room."
+
+
+async def test_a_double_click_on_kick_is_no_error(party):
+    ada, _, _ = await party.match(Evening)
+    for reply in [ada.room.kick("Ben"), ada.room.kick("Ben")]:
+        await reply
+
+
 class WithPhones(Evening):
     guests = True
 
