@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -17,6 +18,8 @@ from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, RoomClosed
 from failover.rooms.session import departure
 from failover.state.log_records import RemoveMember
 from tests.support.memory_lan import MemoryLanSockets
+from tests.support.relay import Relay
+from tests.support.world import AirTransport
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
 TWO = ("Ada", "Ben")
@@ -533,3 +536,52 @@ async def test_the_invite_for_known_keys_admits_no_stranger(party):
     forged = replace(ticket, invite_id=KNOWN_KEY.invite_id, invite_secret=KNOWN_KEY.invite_secret)
     with pytest.raises(Unreachable, match="no response"):
         await party.open(Evening, "Eve", forged.text())
+
+
+# --- through a relay ---
+
+
+@pytest.fixture
+async def relay(party, nursery, monkeypatch):
+    """Put every player in a separate home, from which only the relay is reachable."""
+    air = party.air
+    relay = Relay(SimpleNamespace(air=air, _nursery=nursery))
+    carry = air.carry
+
+    def carry_to_or_from_relay(data, source, target):
+        if relay.address in (source, target):
+            carry(data, source, target)
+
+    monkeypatch.setattr(air, "carry", carry_to_or_from_relay)
+    monkeypatch.setattr(MemoryLanSockets, "call", lambda *_: None)
+    monkeypatch.setattr("failover.node.discovery.short_codes.UdpTransport", lambda _: air.transport())
+    monkeypatch.setattr("failover.node.recovery.game_search.UdpTransport", AirTransport)
+    return relay
+
+
+async def test_a_copy_that_runs_alone_does_not_answer_its_own_lookup_on_the_relay(party, relay):
+    ada = await party.open(Evening, "Ada", relay=relay.name)
+    ben = await party.open(Evening, "Ben", ada.room.ticket)
+    await ada.room.start()
+    await trio.sleep(3)
+    await go_offline(ada, ben)
+    await play_offline(ada)
+    await (await replace_with(party, ben, "Dev")).close()
+    await ada.close()
+    ada = await party.open(Evening, "Ada", saved("Ada")[0])
+    cyn = await replace_with(party, ada, "Cyn")  # Cyn and Dev have never met, so only the code connects them
+    await cyn.close()
+    dev = await party.open(Evening, "Dev", cyn.room.code)  # only the saved room names the relay
+    await trio.sleep(30)  # long enough to spend every lookup on its own tickets
+    await party.open(Evening, "Cyn", saved("Cyn")[0])
+    await dev.until(lambda room: room.is_split)
+    await dev.room.rejoin()
+    await dev.until(lambda room: moves(dev) == ["offline", "Cyn"])
+
+
+async def test_a_ticket_whose_players_have_left_is_renewed_on_its_own_relay(party, relay):
+    ada = await party.open(Evening, "Ada", relay=relay.name)
+    ticket = ada.room.ticket
+    await party.open(Evening, "Ben", ticket)
+    await ada.close()
+    assert (await party.open(Evening, "Cyn", ticket, relay="11.0.0.2")).room.seat == 1
