@@ -186,8 +186,8 @@ def _unused_path(folder: Path) -> Path:
     return folder / f"{secrets.token_hex(8)}.db"
 
 
-def write_summary(path: Path, summary: Summary) -> None:
-    """Replace a room's summary. A failure is only logged, because the game can continue without the summary."""
+def write_summary(path: Path, summary: Summary) -> bool:
+    """Replace a room's summary. On failure, log it and return False, because the game can continue anyway."""
     temporary = path.with_suffix(".tmp")
     try:
         temporary.touch(0o600)  # anyone who can read the code can join
@@ -198,6 +198,8 @@ def write_summary(path: Path, summary: Summary) -> None:
         temporary.replace(path.with_suffix(".json"))
     except OSError as error:
         log.warning("cannot update the list of saved rooms: %s", error)
+        return False
+    return True
 
 
 def set_hidden(path: Path, is_hidden: bool) -> None:

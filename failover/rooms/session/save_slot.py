@@ -24,12 +24,12 @@ class SaveSlot:
     def __init__(self, path: Path, summary: Summary, link: Link, game_version: int) -> None:
         self.path = path
         self.summary = summary
-        """What was last written."""
+        """What was last written. If that failed, the next `update` retries it."""
         self._link = link
         self._game_version = game_version
         self._is_deleted = False
         # Write it at once, because the others may need this copy even if it never gets their state.
-        saved.write_summary(path, summary)
+        self._is_written = saved.write_summary(path, summary)
 
     def update(self, more_keys: Iterable[str] = ()) -> None:
         """Add what the link has learned to the summary. What it does not know yet stays as it was."""
@@ -44,8 +44,8 @@ class SaveSlot:
         if latest := self._link.publisher.latest:
             players = tuple(each.name for each in latest.room.players)
             summary = replace(summary, version=self._game_version, players=players)
-        if summary != self.summary:
-            saved.write_summary(self.path, summary)
+        if summary != self.summary or not self._is_written:
+            self._is_written = saved.write_summary(self.path, summary)
             self.summary = summary
 
     async def keep_updated(self) -> NoReturn:
@@ -65,7 +65,7 @@ class SaveSlot:
         """Set `Summary.was_refused`."""
         if not self.summary.was_refused:
             self.summary = replace(self.summary, was_refused=True)
-            saved.write_summary(self.path, self.summary)
+            self._is_written = saved.write_summary(self.path, self.summary)
 
     def hide(self) -> None:
         """Remove the room from `saved_rooms`, but keep it for the other players."""

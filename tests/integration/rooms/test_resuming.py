@@ -327,3 +327,14 @@ async def test_other_users_can_read_no_file_of_a_saved_room(party):
     files = list(listed()["Ada"].path.parent.iterdir())
     assert {".db", ".json"} <= {each.suffix for each in files}
     assert [each.name for each in files if each.stat().st_mode & 0o077] == []
+
+
+async def test_a_summary_that_could_not_be_written_is_retried_on_closing(party, monkeypatch):
+    def fail(*arguments):
+        raise OSError("the disk is full")
+
+    with monkeypatch.context() as patch:
+        patch.setattr("failover.rooms.saved.json.dump", fail)
+        ada, _ = await party.match(names=("Ada", "Ben"))
+    await ada.close()
+    assert ("Ada", ada.room.code) in [(each.name, each.code) for each in saved_rooms(Diary)]
