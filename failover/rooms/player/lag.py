@@ -12,7 +12,7 @@ from failover.node.member_internals import MemberInternals
 from failover.rooms.events import EventsMissed
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
-from failover.rooms.stream.receiver import StateReceiver
+from failover.rooms.stream.receiver import SLOW_S, StateReceiver
 
 POLL_S = 0.25
 SILENT_S = 0.6
@@ -29,6 +29,7 @@ async def report_lag(member: Member[RoomView], notifier: Notifier, stream: State
     snapshots = internals.snapshots_received
     polled_at = disturbed_at = complete_at = trio.current_time()
     lagged_at = -math.inf
+    disk_stalled_at = -math.inf
     while True:
         await trio.sleep(POLL_S)
         now = trio.current_time()
@@ -39,7 +40,11 @@ async def report_lag(member: Member[RoomView], notifier: Notifier, stream: State
         if log.last_index >= log.leader_commit_index:
             complete_at = now
         has_skipped = internals.snapshots_received > snapshots and now - disturbed_at >= STEADY_S
-        if has_skipped or now - complete_at >= BEHIND_S or stream.slow_at >= polled_at:
+        if internals.is_disk_stalled:
+            disk_stalled_at = now
+        # The host also withholds the stream from a member whose log is behind because of its disk.
+        is_stream_slow = stream.slow_at >= max(polled_at, disk_stalled_at + SLOW_S)
+        if has_skipped or now - complete_at >= BEHIND_S or is_stream_slow:
             if now - lagged_at >= REPEAT_AFTER_S:
                 notifier.notify(EventsMissed(is_link_slow=True))
             lagged_at = now

@@ -7,10 +7,11 @@ from contextlib import suppress
 import pytest
 import trio
 
-from failover import FailoverError
+from failover import FailoverError, open_witness
 from failover.rooms import EventsMissed, GameEvent, Split, move, saved_rooms, tick
 from failover.rooms.values.conversion import encode
 from tests.integration.rooms.support.links import limit_download, limit_upload
+from tests.support.world import virtual_surroundings
 from tests.unit.rooms.support.loops import Runner
 
 PAIR = ("Ada", "Ben")
@@ -326,3 +327,18 @@ async def test_a_disconnection_holds_the_view_only_if_a_hook_changes_the_state(p
         assert not ada.room.view.alarms
         ticks += await frames(ada, 0.02)
     assert (max(steps(ticks)) > 3) == has_hook
+
+
+async def test_a_former_host_whose_disk_is_full_is_not_told_that_its_link_is_slow(party):
+    ada, _ = await party.match(Streamed, PAIR)
+    network = {"transport": party.air.transport(), "surroundings": virtual_surroundings()}
+    async with open_witness(storage=None, ticket=ada.room.ticket, **network):
+        await ada.until(lambda room: room.failures_survived == 1)
+        ada.disk.fill()
+        await trio.sleep(9)
+        last = shown(ada)
+        assert ada.room.is_paused
+        ada.disk.repair()
+        await trio.sleep(3)
+        assert shown(ada) > last
+        assert ada.seen(EventsMissed) == []
