@@ -1,6 +1,6 @@
-"""The torture test: injects random faults into five real members, each with its own network namespace and disk.
+"""The torture test: injects random faults into real processes, each with its own network namespace.
 
-The modules are in `support/`, except for `programs/worker.py`:
+The processes run the modules in `programs/`, and the others are in `support/`. These test the low-level API:
 
 - `runner` drives one run.
 - `fault_schedule` generates the fault schedule from a seed.
@@ -10,6 +10,12 @@ The modules are in `support/`, except for `programs/worker.py`:
 - `histories` merges those records, and `checks` verifies them.
 - `planted` contains injected bugs that the checks must detect.
 
-The test does not cover power loss, because SIGKILL leaves the kernel's page cache intact. Nor does it cover bugs
-that appear only after a long uptime.
+These test rooms and `share_hosting`:
+
+- `evening` drives one run, and `people` manages the processes.
+- `player` and `phone.js` play the game in `mine`, through `room_game` or `hosted_game`.
+- `evening_checks` verifies their records, and `evening_bugs` contains the bugs that it must detect.
+
+The test cannot lose unsynchronized writes, because SIGKILL leaves the kernel's page cache intact. Nor does it
+cover bugs that appear only after a long uptime.
 """

@@ -1,4 +1,4 @@
-"""`python -m tests.system.torture`: kills, pauses and partitions real members, and fills their disks.
+"""`python -m tests.system.torture`: injects random faults into real processes, and checks what they saw.
 
 The exit status is 0 if all checks passed and every required kind of fault occurred. It is 1 if a check failed; the
 output files are then kept. It is 2 if this computer cannot run the test, which requires Linux, root and nftables.
@@ -14,13 +14,24 @@ import sys
 from pathlib import Path
 
 from tests.system.network.support.namespaces import NoLab
-from tests.system.torture.support.planted import BUGS
+from tests.system.torture.support import evening_bugs, planted
+from tests.system.torture.support.evening import WORKLOADS, Evening
 from tests.system.torture.support.runner import Torture
+
+WORKLOAD_OF_BUG = dict.fromkeys(planted.BUGS, "registers")
+WORKLOAD_OF_BUG |= {name: bug.workload for name, bug in evening_bugs.BUGS.items()}
 
 
 def main() -> int:
     """Parse the command line, run the test and print the report."""
     parser = argparse.ArgumentParser(prog="python -m tests.system.torture", description=__doc__)
+    parser.add_argument(
+        "workload",
+        nargs="?",
+        choices=("registers", *WORKLOADS),
+        default="registers",
+        help="the low-level API (default), or an evening of play in a room or with share_hosting",
+    )
     parser.add_argument(
         "--minutes", type=float, default=10.0, help="duration (default: 10); at least one fault phase always runs"
     )
@@ -28,16 +39,20 @@ def main() -> int:
     parser.add_argument("--json", type=Path, default=None, help="write the report to this file")
     parser.add_argument("--folder", type=Path, default=Path("build/torture"), help="folder for the output files")
     parser.add_argument("--keep", action="store_true", help="keep the output files even if all checks pass")
-    parser.add_argument("--planted", choices=sorted(BUGS), help="inject this bug, to check that it is detected")
+    parser.add_argument("--planted", choices=sorted(WORKLOAD_OF_BUG), help="run this bug's workload with the bug")
     given = parser.parse_args()
+    workload = WORKLOAD_OF_BUG.get(given.planted, given.workload)
     seed = secrets.randbelow(1_000_000) if given.seed is None else given.seed
-    folder: Path = (given.folder / f"seed-{seed}").absolute()
+    folder: Path = (given.folder / f"{workload}-{seed}").absolute()
     if folder.exists():
         shutil.rmtree(folder)
     folder.mkdir(parents=True)
-    print(f"seed {seed}, {given.minutes:g} minutes", flush=True)
+    print(f"{workload}, seed {seed}, {given.minutes:g} minutes", flush=True)
     try:
-        report = Torture(seed, given.minutes, folder, given.planted).run()
+        if workload in WORKLOADS:
+            report = Evening(workload, seed, given.minutes, folder, given.planted).run()
+        else:
+            report = Torture(seed, given.minutes, folder, given.planted).run()
     except NoLab as error:
         print(error, file=sys.stderr)
         return 2

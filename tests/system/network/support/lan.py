@@ -5,7 +5,7 @@
     lan.cut(0)                    # unplug member 0 from the switch; undo with lan.mend(0)
     lan.drop_incoming(0, {1, 2})  # drop packets from 1 and 2 to member 0; undo with lan.drop_incoming(0, ())
 
-The LAN carries only IPv4 and is otherwise lossless. For delay, jitter and random loss, use `homes` and `emulator`.
+The LAN carries only IPv4, and is lossless until `degrade`. For delay and jitter, use `homes` and `emulator`.
 """
 
 from __future__ import annotations
@@ -59,6 +59,13 @@ class Lan:
         """Undo `cut`."""
         ip(self._switch, f"link set port{number} up")
 
+    def degrade(self, number: int, *, kbit_per_s: int, loss_percent: int) -> None:
+        """Limit a member's bandwidth in both directions, and drop some of the packets that it receives."""
+        shaper = f"root tbf rate {kbit_per_s}kbit burst 8kb latency 100ms".split()
+        run("tc", "-n", self.namespaces[number], "qdisc", "replace", "dev", "eth0", *shaper)
+        run("tc", "-n", self._switch, "qdisc", "replace", "dev", f"port{number}", *shaper)
+        self._filter_input(number, "lossy", f'iifname "eth0" numgen random mod 100 < {loss_percent} drop')
+
     def change_address(self, number: int) -> None:
         """Give a member an address that has not been used, as a DHCP server may after a reconnection."""
         self.addresses[number] = f"10.77.0.{next(self._unused)}"
@@ -79,13 +86,16 @@ class Lan:
         set.
         """
         rules = "".join(f"ip saddr {self.addresses[other]} drop\n" for other in sorted(to))
-        run(*inside(self.namespaces[number]), "nft", "-f", "-", text=_DEAF.format(rules=rules))
+        self._filter_input(number, "deaf", rules)
+
+    def _filter_input(self, number: int, table: str, rules: str) -> None:
+        run(*inside(self.namespaces[number]), "nft", "-f", "-", text=_FILTER.format(table=table, rules=rules))
 
 
-_DEAF = """
-table ip deaf
-delete table ip deaf
-table ip deaf {{
+_FILTER = """
+table ip {table}
+delete table ip {table}
+table ip {table} {{
     chain input {{
         type filter hook input priority filter
         {rules}

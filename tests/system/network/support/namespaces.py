@@ -30,7 +30,7 @@ def check_machine(*programs: str) -> None:
     """Raise `NoLab` unless this process can create network namespaces and `programs` are installed."""
     if sys.platform != "linux" or os.geteuid() != 0:
         raise NoLab("network namespaces require root on Linux")
-    packages = {"ip": "iproute2", "nft": "nftables", "conntrack": "conntrack"}
+    packages = {"ip": "iproute2", "nft": "nftables", "node": "nodejs"}
     for program in ("ip", *programs):
         if shutil.which(program) is None:
             raise NoLab(f"{program} is not installed; install the package {packages.get(program, program)}")

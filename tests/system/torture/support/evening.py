@@ -1,0 +1,371 @@
+"""Drives an evening of play: people come and go, while their programs, laptops and Wi-Fi fail.
+
+The evening consists of rounds. Each injects overlapping faults, repairs them, and waits until everyone who may
+return is playing one game again. The driver acts only on what the screens show, as the players would.
+"""
+
+from __future__ import annotations
+
+import itertools
+import random
+import signal
+import time
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from tests.support.waiting import TimedOut, wait_for
+from tests.system.network.support import namespaces
+from tests.system.network.support.lan import Lan
+from tests.system.torture.support import evening_checks
+from tests.system.torture.support.checks import Verdict
+from tests.system.torture.support.people import LAPTOP, PHONE, Person
+from tests.system.torture.support.records import Notes
+
+WORKLOADS = ("room", "hosting")
+LAPTOPS = 5
+NAMES = ("Ada", "Ben", "Cyn", "Dev", "Eli", "Fay", "Gus")
+WIFI = {"kbit_per_s": 4000, "loss_percent": 2}
+WEAK_WIFI = {"kbit_per_s": 400, "loss_percent": 10}
+
+PHONE_FAULTS = ("freeze", "lose Wi-Fi", "weak Wi-Fi")
+FAULTS = (*PHONE_FAULTS, "crash", "lose power", "quit")
+GAP_S = (0.0, 3.0)
+LASTS_S = (0.5, 2.0, 5.0, 12.0)
+"""The longest fault outlasts both `continue_after_s` and the longest wait that needs no reason."""
+RETRY_S = 3.0
+"""How long a player waits before repeating a kick or a choice."""
+SPLITS_EVERY = 4
+
+
+@dataclass(frozen=True)
+class Outage:
+    fault: str
+    ends_at: float
+
+
+class Evening:
+    """One run, optionally with the bug named by `planted`. No fault lasts longer than `fault_s`."""
+
+    def __init__(
+        self,
+        workload: str,
+        seed: int,
+        minutes: float,
+        folder: Path,
+        planted: str | None = None,
+        fault_s: float = LASTS_S[-1],
+    ) -> None:
+        self._workload = workload
+        self._seed = seed
+        self._minutes = minutes
+        self._folder = folder
+        self._planted = planted
+        self._fault_s = fault_s
+        self._rng = random.Random(f"{workload} {seed}")
+        self._lan = Lan(LAPTOPS + 1)
+        self._log = Notes(folder / "faults.jsonl")
+        self._names = (f"{name}{number or ''}" for number in itertools.count() for name in NAMES)
+        self._everyone: list[Person] = []
+        self._players: list[Person] = []
+        """The people at laptops who are playing, or trying to."""
+        self._phones: list[Person] = []
+        self._away: list[Person] = []
+        """The people who keep their seats, but have closed the game for some rounds."""
+        self._outages: dict[Person, Outage] = {}
+        self._code: str | None = None
+        self._retry_at = 0.0
+        self._round_ends: list[float] = []
+        self._counts: Counter[str] = Counter()
+        self._longest_recovery_s = 0.0
+
+    def run(self) -> dict[str, Any]:
+        """Play, check the records, and return the report. The output files stay in the folder."""
+        namespaces.check_machine("nft", "tc", "node")
+        namespaces.remove_orphans()
+        verdict = Verdict()
+        try:
+            self._lan.open()
+            for device in range(LAPTOPS + 1):
+                self._lan.degrade(device, **WIFI)
+            self._play()
+        except TimedOut as error:
+            verdict.count("no progress", [str(error)])
+        finally:
+            for person in self._everyone:
+                person.kill()
+            self._lan.close()
+        verdict.count("crashes", [failure for person in self._everyone for failure in person.failures])
+        records = [record for person in self._everyone for record in person.records]
+        figures = evening_checks.judge(records, self._round_ends, verdict)
+        return {
+            "seed": self._seed,
+            "minutes": self._minutes,
+            "violations": verdict.total,
+            "found": verdict.violations,
+            "by_kind": verdict.counts,
+            "actions": dict(self._counts),
+            **figures,
+            "longest_recovery_s": round(self._longest_recovery_s, 1),
+            "evidence": str(self._folder),
+        }
+
+    # --- rounds ---
+
+    def _play(self) -> None:
+        until = time.monotonic() + 60 * self._minutes
+        self._gather()
+        self._play_round([*FAULTS, "join", "kick"])
+        self._depart("leave")
+        for number in itertools.count(1):
+            if time.monotonic() >= until:
+                break
+            if number % SPLITS_EVERY == 0:
+                self._split()
+                self._play_round(self._rng.choices(FAULTS, k=2))
+            else:
+                self._play_round(self._rng.choices([*FAULTS, "join", "kick", "return"], k=7))
+            if len(self._players) > 2 and self._rng.random() < 0.4:
+                self._depart(self._rng.choice(["leave", "close"]))
+            elif self._rng.random() < 0.6:
+                self._join()
+                self._recover()
+        while self._away:
+            self._return()
+        self._recover()
+
+    def _gather(self) -> None:
+        self._join()
+        creator = self._players[0]
+        self._wait(lambda: creator.screen.get("view") and self._code, "the first match")
+        self._join()
+        self._join()
+        if self._workload == "room":
+            phone = self._add(evening_checks.PHONE_NAME, LAPTOPS, PHONE)
+            phone.start(self._wait(lambda: creator.screen["url"], "the address for phones"))
+            self._phones.append(phone)
+        self._recover()
+        self._wait(lambda: all(each.code for each in self._players), "the code on every screen")
+
+    def _play_round(self, actions: list[str]) -> None:
+        self._rng.shuffle(actions)
+        for action in actions:
+            self._sleep(self._rng.uniform(*GAP_S) * self._fault_s / LASTS_S[-1])
+            match action:
+                case "join":
+                    self._join()
+                case "return":
+                    self._return()
+                case "kick":
+                    self._kick()
+                case _:
+                    self._inject(action, self._target_of(action), self._rng.choice(LASTS_S))
+        self._wait(lambda: not self._outages, "the end of the faults")
+        self._recover()
+
+    def _split(self) -> None:
+        """Let an impatient player continue without Wi-Fi, so that both sides confirm moves."""
+        person = self._rng.choice(self._players)
+        self._inject("lose Wi-Fi", person, LASTS_S[-1])
+        self._wait(lambda: "alone" in person.screen["choices"] or not self._outages, "the offer to continue")
+        self._note("continue alone", person)
+        person.type("choose alone")
+
+    def _recover(self) -> None:
+        """Wait until everyone plays one game, and have its world recorded."""
+        began = time.monotonic()
+        self._retry_at = began + 1
+
+        def has_recovered() -> bool:
+            self._help_players()
+            return self._is_one_game() and all(_has_played(each, began) for each in self._players + self._phones)
+
+        self._wait(has_recovered, "everyone to play one game")
+        ended = time.monotonic()
+        self._longest_recovery_s = max(self._longest_recovery_s, ended - began)
+        self._wait(lambda: all(_has_played(each, ended) for each in self._players), "the views to catch up")
+        self._wait(lambda: self._dump_world(ended), "the world")
+        self._round_ends.append(ended)
+        self._log.add(at=ended, action="recovered", players=[each.name for each in self._players])
+
+    def _help_players(self) -> None:
+        """Do what the players would: restart the game, repeat a kick, and choose a copy of a split game."""
+        for person in list(self._players):
+            if person.is_kicked and not person.is_running and _was_turned_away(person):
+                self._players.remove(person)
+            elif person not in self._outages:
+                self._start(person)
+        if time.monotonic() < self._retry_at:
+            return
+        self._retry_at = time.monotonic() + RETRY_S
+        undecided = [each for each in self._players if "rejoin" in each.screen.get("choices", ())]
+        if undecided:
+            person = min(undecided, key=lambda each: sum(flag for _, flag in each.screen["players"]))
+            self._note("rejoin", person)
+            person.type("choose rejoin")
+        self._send_kicks()
+
+    def _is_one_game(self) -> bool:
+        present = self._players + self._phones
+        expected = sorted([each.name, each in present] for each in present + self._away)
+        return all(
+            each.screen
+            and not each.is_kicked
+            and not each.screen["prompt"]
+            and sorted(each.screen["players"]) == expected
+            for each in present
+        )
+
+    def _dump_world(self, since: float) -> bool:
+        if any(each.since(since, "world") for each in self._players):
+            return True
+        for person in self._players:
+            person.type("dump")
+        self._sleep(0.2)
+        return False
+
+    # --- people ---
+
+    def _join(self) -> None:
+        free = set(range(LAPTOPS)) - {each.device for each in self._players + self._away}
+        if free:
+            person = self._add(next(self._names), min(free), LAPTOP)
+            self._players.append(person)
+            self._start(person)
+
+    def _add(self, name: str, device: int, program: tuple[str, ...]) -> Person:
+        command = [*namespaces.inside(self._lan.namespaces[device]), *program]
+        person = Person(
+            name, device, command, self._folder, {"workload": self._workload, "planted": self._planted}
+        )
+        self._everyone.append(person)
+        self._note("join", person)
+        return person
+
+    def _start(self, person: Person) -> None:
+        """Start the game if it is not running. Only a newcomer asks for the current code."""
+        if not person.is_running:
+            person.start(person.code or self._code)
+
+    def _depart(self, command: str) -> None:
+        person = self._target_of(command)
+        self._note(command, person)
+        person.type(command)
+        self._wait(lambda: not person.is_running, f"{person.name} to {command}")
+        self._players.remove(person)
+        if command == "close":
+            self._away.append(person)
+
+    def _return(self) -> None:
+        if self._away:
+            person = self._away.pop(0)
+            self._note("return", person)
+            self._players.append(person)
+            self._start(person)
+
+    def _kick(self) -> None:
+        seated = [each for each in self._players if each.code and not each.is_kicked]
+        if len(seated) < 3:
+            return
+        person = self._rng.choice([each for each in seated if not each.screen.get("is_owner")] or seated)
+        self._note("kick", person)
+        person.is_kicked = True
+        self._send_kicks()
+
+    def _send_kicks(self) -> None:
+        for person in self._players:
+            if not person.is_kicked:
+                continue
+            for owner in self._players:
+                if owner.screen.get("is_owner") and owner is not person:
+                    owner.type(f"kick {person.name}")
+            if person.screen.get("is_owner") and person not in self._outages:
+                self._inject("quit", person, 2 * RETRY_S)  # so that another player becomes the owner
+
+    # --- faults ---
+
+    def _target_of(self, action: str) -> Person:
+        """Choose a person who has no other fault. Half of the time, that is the host."""
+        people = self._players + self._phones if action in PHONE_FAULTS else self._players
+        healthy = self._wait(lambda: [each for each in people if each not in self._outages], "a fault to end")
+        hosts = [each for each in healthy if each.screen.get("is_host")]
+        prefers_host = self._rng.random() < 0.5
+        if hosts and prefers_host:
+            return hosts[0]
+        return self._rng.choice(healthy)
+
+    def _inject(self, fault: str, person: Person, lasts_s: float) -> None:
+        self._note(fault, person)
+        self._outages[person] = Outage(fault, time.monotonic() + min(lasts_s, self._fault_s))
+        match fault:
+            case "freeze":
+                person.signal(signal.SIGSTOP)
+            case "lose Wi-Fi":
+                self._lan.cut(person.device)
+            case "weak Wi-Fi":
+                self._lan.degrade(person.device, **WEAK_WIFI)
+            case "crash":
+                person.kill()
+            case "lose power":
+                self._lan.cut(person.device)
+                person.kill()
+            case "quit":
+                person.type("close")
+
+    def _repair(self, person: Person) -> None:
+        self._log.add(at=time.monotonic(), action="repair", name=person.name)
+        match self._outages.pop(person).fault:
+            case "freeze":
+                person.signal(signal.SIGCONT)
+            case "lose Wi-Fi" | "lose power":
+                self._lan.mend(person.device)
+            case "weak Wi-Fi":
+                self._lan.degrade(person.device, **WIFI)
+        self._start(person)
+
+    # --- waiting ---
+
+    def _wait(self, condition: Callable[[], Any], what: str) -> Any:
+        def check() -> Any:
+            self._refresh()
+            return condition()
+
+        def describe() -> str:
+            screens = [f"{each.name}: {each.screen or each.records[-1:]}" for each in self._players + self._phones]
+            return "\n".join([what, *screens])
+
+        return wait_for(check, describe)
+
+    def _sleep(self, seconds: float) -> None:
+        until = time.monotonic() + seconds
+        self._wait(lambda: time.monotonic() >= until, "the next fault")
+
+    def _refresh(self) -> None:
+        for person in self._players + self._phones:
+            person.refresh()
+            if person.screen.get("is_host"):
+                self._code = person.code
+        for person, outage in list(self._outages.items()):
+            if time.monotonic() >= outage.ends_at:
+                self._repair(person)
+
+    def _note(self, action: str, person: Person) -> None:
+        self._counts[action] += 1
+        clock = time.strftime("%X")  # as in the programs' logs
+        is_host = person.screen.get("is_host")
+        self._log.add(at=time.monotonic(), clock=clock, action=action, name=person.name, is_host=is_host)
+
+
+def _has_played(person: Person, since: float) -> bool:
+    """Return whether a move that the person has sent since then is confirmed, and the view has moved."""
+    sent = {each["entry"] for each in person.since(since, "sent")}
+    ticks = {each["view"]["ticks"] for each in person.since(since, "screen") if each["view"]}
+    return len(ticks) > 1 and any(each["entry"] in sent for each in person.since(since, "confirmed"))
+
+
+def _was_turned_away(person: Person) -> bool:
+    """Return whether the person's last process has ended with an explanation."""
+    last = [each for each in person.records if each["process"] == person.records[-1]["process"]]
+    return any(each["kind"] == "refused" or "You were removed" in each.get("text", "") for each in last)

@@ -1,0 +1,74 @@
+"""Bugs that an evening of play must detect. Each is patched into all laptops of one run."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from failover.hosting.period import Period
+from failover.rooms import Room
+from failover.rooms.host.proposer import Proposer
+from failover.rooms.protocol.commands import Batch, Move
+from failover.rooms.reply import Reply
+from failover.state.deduplication import ClientSessions
+
+
+@dataclass(frozen=True)
+class Bug:
+    plant: Callable[[], None]
+    workload: str
+    found_as: str
+
+
+def host_drops_its_first_move() -> None:
+    """Each process, once it is the host, confirms one request without keeping its effect or emitting its event."""
+    run = Proposer._run
+
+    def run_and_drop(self, command, *arguments):
+        room, answer = run(self, command, *arguments)
+        before = self._room
+        if isinstance(command, Move | Batch) and room.event_count > before.event_count:
+            Proposer._run = run
+            room = replace(before, revision=room.revision, time=room.time)
+        return room, answer
+
+    Proposer._run = run_and_drop
+
+
+def retried_move_runs_again() -> None:
+    ClientSessions.is_new = lambda self, caller: True
+    ClientSessions.reply = lambda self, caller: None
+
+
+def pause_has_no_prompt() -> None:
+    Room.prompt = None
+
+
+def save_is_confirmed_before_its_commit() -> None:
+    save = Period.save
+
+    def save_and_confirm(self, world):
+        save(self, world)
+        reply = Reply()
+        reply.set_result(None)
+        return reply
+
+    Period.save = save_and_confirm
+
+
+def restart_forgets_the_saved_game() -> None:
+    shutil.rmtree(os.environ["FAILOVER_ROOMS"], ignore_errors=True)
+
+
+BUGS = {
+    bug.plant.__name__: bug
+    for bug in (
+        Bug(host_drops_its_first_move, "room", "lost"),
+        Bug(retried_move_runs_again, "room", "doubled"),
+        Bug(pause_has_no_prompt, "room", "no reason"),
+        Bug(save_is_confirmed_before_its_commit, "hosting", "lost"),
+        Bug(restart_forgets_the_saved_game, "hosting", "no progress"),
+    )
+}

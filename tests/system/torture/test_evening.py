@@ -1,0 +1,39 @@
+"""Plays one round of an evening, and checks that longer ones detect injected bugs."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.system.network.support.namespaces import NoLab
+from tests.system.torture.support.evening import FAULTS, WORKLOADS, Evening
+from tests.system.torture.support.evening_bugs import BUGS
+
+SEEDS_MAX = 4
+
+
+@pytest.fixture
+def play(require, tmp_path):
+    def play(workload, seed, minutes=0, **options):
+        folder = tmp_path / f"seed-{seed}"
+        folder.mkdir()
+        try:
+            return Evening(workload, seed, minutes, folder, **options).run()
+        except NoLab as error:
+            require(False, f"cannot run the torture test on this computer: {error}")
+
+    return play
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_a_round_with_every_kind_of_fault_causes_no_violations(play, workload):
+    report = play(workload, 1, fault_s=3)
+    assert not report["violations"], "\n".join([*report["found"], f"evidence: {report['evidence']}"])
+    assert {*FAULTS, "join", "kick", "leave"} <= report["actions"].keys()
+
+
+@pytest.mark.long  # whether a fault exposes the bug depends on real timing
+@pytest.mark.parametrize("name", BUGS)
+def test_an_injected_bug_is_detected(play, name):
+    bug = BUGS[name]
+    reports = (play(bug.workload, seed, minutes=0.8, planted=name) for seed in range(SEEDS_MAX))
+    assert any(report["by_kind"].get(bug.found_as) for report in reports)

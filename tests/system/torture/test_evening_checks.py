@@ -1,0 +1,81 @@
+"""Each check of an evening fails on records that break its promise, and passes on similar ones that keep it."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.system.torture.programs.mine import World
+from tests.system.torture.support.checks import Verdict
+from tests.system.torture.support.evening_checks import PHONE_NAME, judge
+
+ROUND_ENDS = [100, 200]
+
+
+def record(kind, at=1, name="Ada", **values):
+    return {"kind": kind, "at": at, "name": name, "process": f"{name}-1", **values}
+
+
+def screens(*, frame_s=0.2, ticks_per_frame=1, is_whole=True, **values):
+    values = {"prompt": "", "pending": None, "id": "a"} | values
+    return [
+        record("screen", frame * frame_s, view={"ticks": frame * ticks_per_frame, "is_whole": is_whole}, **values)
+        for frame in range(round(10 / frame_s))
+    ]
+
+
+def violations(records, history="Ada.1 bell.0 Ada.2"):
+    world = World()
+    for entry in history.split():
+        world.add(entry)
+    last = record("world", 201, history=world.history, depths=[tile.depth for tile in world.map])
+    verdict = Verdict()
+    judge([*records, last], ROUND_ENDS, verdict)
+    return {kind for kind, count in verdict.counts.items() if count}
+
+
+LOST = record("confirmed", entry="Ada.3", position=3)
+LOST_TAP = record("confirmed", name=PHONE_NAME, entry="Phone.1", position=3)
+REJOIN = record("chose", 2, choice="rejoin")
+FIRST_EVENT = record("event", entry="Ada.1", position=0)
+THIRD_EVENT = record("event", entry="Ada.2", position=2)
+MISSED = record("EventsMissed")
+
+CASES = {
+    "kept move": ([record("confirmed", entry="Ada.2", position=2)], set()),
+    "reordered move": ([record("confirmed", entry="Ada.2", position=1)], {"lost"}),
+    "lost move": ([LOST], {"lost"}),
+    "consent": ([LOST, REJOIN], set()),
+    "another player's consent": ([LOST, REJOIN | {"name": "Ben"}], {"lost"}),
+    "consent in another round": ([LOST, REJOIN | {"at": 101}], {"lost"}),
+    "uninformed phone": ([LOST_TAP, REJOIN], {"lost"}),
+    "informed phone": ([LOST_TAP, REJOIN, record("announcement", name=PHONE_NAME)], set()),
+    "applied rejection": ([record("rejected", entry="Ada.2")], {"rejected but applied"}),
+    "skipped event": ([FIRST_EVENT, THIRD_EVENT], {"events"}),
+    "reported gap": ([FIRST_EVENT, MISSED, THIRD_EVENT], set()),
+    "repeated event": ([FIRST_EVENT, MISSED, FIRST_EVENT], {"events"}),
+    "frozen view": (screens(ticks_per_frame=0), {"no reason"}),
+    "pending move": (screens(pending="Ada.3"), {"no reason"}),
+    "explained wait": (screens(ticks_per_frame=0, pending="Ada.3", prompt="Paused"), set()),
+    "frozen program": (screens(ticks_per_frame=0, frame_s=1), set()),
+    "stale map": (screens(is_whole=False), {"map"}),
+    "new identity": (screens() + screens(id="b"), {"lost seat"}),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_what_the_players_saw_is_judged(case):
+    records, expected = CASES[case]
+    assert violations(records) == expected
+
+
+@pytest.mark.parametrize(
+    ("history", "kind"),
+    [
+        ("Ada.1 Ada.1", "doubled"),
+        ("Ada.2 Ada.1", "out of order"),
+        ("bell.0 bell.2", "out of order"),
+        (" ".join(f"lap.{number}" for number in range(20)), "out of order"),
+    ],
+)
+def test_a_faulty_history_is_detected(history, kind):
+    assert kind in violations([], history)
