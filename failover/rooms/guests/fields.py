@@ -62,3 +62,13 @@ def player_name(body: dict[str, Any]) -> str:
     if len(name.encode()) > NAME_MAX:
         raise HttpError(400, "That name is too long.")
     return name
+
+
+def basis(body: dict[str, Any]) -> tuple[bytes, int] | None:
+    """Return the generation and the revision of the state that the guest has seen, if the request names one."""
+    if body.get("basis") is None:
+        return None
+    parts = re.fullmatch(r"((?:[0-9a-f]{32})?)-([0-9]{1,18})", typed(body, "basis", str))
+    if parts is None:
+        raise HttpError(400, "`basis` must be a value from a poll, unchanged.")
+    return bytes.fromhex(parts[1]), int(parts[2])

@@ -164,9 +164,12 @@ class Gateway:
     async def _ping(self, body: dict[str, Any], client: Client) -> str:
         if not self._link.connectivity.paused:
             await self._member.read_barrier()
+        view = self._member.state
+        generation, revision = fields.basis(body) or (view.generation, 0)
         return dumps(
             {
-                "room": self._member.state.room.public_id,
+                "room": view.room.public_id,
+                "is_other_copy": generation != view.generation and not view.includes(generation, revision),
                 "is_paused": bool(self._link.connectivity.paused),
                 "interruption": self._interruption(),
             }
@@ -298,13 +301,10 @@ class Gateway:
 
     async def _includes_basis(self, body: dict[str, Any]) -> bool:
         """Return whether the room's history includes the state on which the guest chose a call."""
-        if body.get("basis") is None:
-            return True
-        basis = re.fullmatch(r"((?:[0-9a-f]{32})?)-([0-9]{1,18})", fields.typed(body, "basis", str))
+        basis = fields.basis(body)
         if basis is None:
-            raise HttpError(400, "`basis` must be a value from a poll, unchanged.")
-        generation = bytes.fromhex(basis[1])
-        revision = int(basis[2])
+            return True
+        generation, revision = basis
         if not self._member.state.includes(generation, revision):
             await self._member.read_barrier()  # this member may only be behind
         return self._member.state.includes(generation, revision)
@@ -330,6 +330,8 @@ class Gateway:
 
     def _outcome(self, reply: bytes) -> dict[str, Any]:
         name, outcome = answers.parse_guest_answer_untrusted(reply)
+        if outcome.error == answers.OUTDATED:
+            return {"rejected": outcome.error, "value": None, "is_other_copy": True}
         if outcome.error is not None:
             return {"rejected": answers.public_reason(outcome.error), "value": None}
         value = None

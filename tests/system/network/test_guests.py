@@ -12,6 +12,7 @@ import signal
 import pytest
 
 from tests.support.tiers import long
+from tests.support.waiting import wait_for
 from tests.system.browser.support.phones import open_phone, require_engines
 from tests.system.network.support.evening import NAMES, Evening
 from tests.system.network.support.namespaces import call_inside
@@ -157,3 +158,40 @@ def test_every_tap_counts_once_and_every_guest_keeps_their_seat_and_their_secret
             evening.finish()
 
     call_inside(lan.namespaces[3], play)
+
+
+def test_a_phone_stays_in_its_own_copy_of_a_split_game(tmp_path, require, lan):
+    require_engines(require, "chromium")
+    home, other, phones = range(3)
+
+    def split(evening):
+        """Let both laptops continue, so that the one that served the page lacks the phone's tap."""
+        lan.cut(home)
+        for number, laptop in evening.laptops.items():
+            wait_for(lambda number=number: evening.status(number)["is_paused"])
+            laptop.ask("continue_alone")
+        evening.laptops.pop(home).ask("kick", name="Ann")  # this counts as play
+        evening.tap()
+        evening.check()
+        lan.mend(home)
+
+    def play():
+        with Evening(lan, tmp_path) as evening:
+            evening.start(home)
+            evening.start(other)
+            phone = evening.enter_context(open_phone())
+            evening.join(phone, evening.status(home)["url"])
+            evening.start_match()
+            evening.wait_until_safe()
+            with phone.in_use():
+                split(evening)
+                phone.until_shown("The game has split")
+                lan.drop_incoming(other, {phones})
+                phone.until_shown("Reconnecting")
+                lan.drop_incoming(other, ())
+                evening.tap()
+                evening.check()
+            evening.wait_for_move(phone, lan.addresses[other])
+            evening.check()
+
+    call_inside(lan.namespaces[phones], play)

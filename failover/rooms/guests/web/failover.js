@@ -10,6 +10,8 @@ const POLL_TIMEOUT_MS = 1700; // a member answers a poll after one second at the
 const REQUEST_TIMEOUT_MS = 4000;
 const BODY_TIMEOUT_MS = 8000;
 const PROBE_TIMEOUT_MS = 700;
+const OWN_COPY_WAIT_MS = 2 * PROBE_TIMEOUT_MS;
+const SPLIT_WAIT_MS = REQUEST_TIMEOUT_MS + OWN_COPY_WAIT_MS; // outlasts a ping that was sent while the Wi-Fi was off
 const RETRY_MS = 200;
 const NOTICE_AFTER_MS = 1000;
 const APPROVAL_POLL_MS = 1000;
@@ -64,6 +66,7 @@ async function post(origin, path, body, timeoutMs = REQUEST_TIMEOUT_MS, aborter 
 }
 
 const isFinal = (response) => [200, 400, 403, 409, 410, 413].includes(response.status);
+const canPlayAt = (ping) => ping.status === 200 && !ping.is_paused && !ping.is_other_copy;
 
 class Room {
   status = "connecting";
@@ -345,7 +348,7 @@ class Room {
   // --- members ---
 
   #ping(origin, timeoutMs, aborter) {
-    return post(origin, "ping", { room: this.#room }, timeoutMs, aborter);
+    return post(origin, "ping", { room: this.#room, basis: this.#basis }, timeoutMs, aborter);
   }
 
   /** Send a request, through as many members as it takes. Calls `onRetry` if an attempt may have had an effect. */
@@ -413,7 +416,10 @@ class Room {
     this.#search = null;
   }
 
-  /** Ping all members, and resolve to the first that is running. With `isPatient`, keep trying until one answers. */
+  /**
+   * Ping all members, and resolve to the first that is running. With `isPatient`, keep trying until one answers.
+   * Another copy of the game may lack this guest's moves, so it is the last resort.
+   */
   #firstToAnswer(isPatient) {
     return new Promise((resolve) => {
       let isOver = false;
@@ -424,10 +430,14 @@ class Room {
         resolve(origin);
       };
       const probe = async (origin, index) => {
+        let otherCopyAt = Infinity;
         do {
           const reply = await this.#ping(origin, REQUEST_TIMEOUT_MS, (aborters[index] = new AbortController()));
           if (reply.is_paused) await sleep(PROBE_TIMEOUT_MS); // prefer a member that can reach the host
-          if (reply.status === 200 && (isPatient || !reply.is_paused)) return finish(origin);
+          otherCopyAt = reply.is_other_copy ? Math.min(otherCopyAt, performance.now()) : Infinity;
+          const waitMs = reply.interruption ? SPLIT_WAIT_MS : OWN_COPY_WAIT_MS;
+          const isFallback = reply.is_other_copy ? performance.now() - otherCopyAt >= waitMs : reply.status === 200;
+          if (canPlayAt(reply) || (isPatient && isFallback)) return finish(origin);
           await sleep(RETRY_MS);
         } while (isPatient && !isOver);
       };
@@ -563,7 +573,7 @@ class Room {
     if (this.#isMoving || !this.#isQuiet()) return;
     const attempt = (this.#isMoving = {});
     const home = await this.#ping(location.origin, PROBE_TIMEOUT_MS);
-    const isHomeBack = home.status === 200 && !home.is_paused;
+    const isHomeBack = canPlayAt(home);
     const target = isHomeBack ? home : await this.#ping(this.#origin, PROBE_TIMEOUT_MS);
     if (this.#isMoving !== attempt) return;
     this.#isMoving = false;
@@ -661,6 +671,9 @@ class Room {
       call.body.number ??= ++this.#number;
       this.#saveTab();
       const response = await this.#ask("call", { ...call.body, token: this.#token }, () => (call.isUncertain = true));
+      if (response.is_other_copy && call.isUncertain) {
+        return { error: "That was sent to another copy of the game, and may have counted only there." };
+      }
       if (response.status !== 409) return response;
       // Another tab has made calls. The room remembers only the last one, so ours may have preceded them.
       this.#number = Math.max(this.#number, response.number);

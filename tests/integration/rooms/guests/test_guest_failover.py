@@ -173,6 +173,22 @@ async def test_a_guest_learns_through_any_member_that_a_rejoin_has_discarded_its
             assert (await guest.post("poll", confirmed=guest.number))["announcements"] == expected
 
 
+async def test_a_member_reports_that_it_has_another_copy_than_the_one_that_a_guest_has_seen(wifi):
+    laptops, (ann, _) = await match(wifi, 2)
+    await trio.sleep(2)
+    shared = (await ann.poll(wait=False))["basis"]
+    laptops[0].turn_wifi_off()
+    await trio.sleep(3)
+    for laptop in laptops:
+        await laptop.room.continue_alone()
+    await ann.move("say", word="one")
+    own = (await ann.poll(wait=False))["basis"]
+    for ann.laptop, is_other in zip(laptops, (False, True), strict=True):
+        assert not (await ann.post("ping", basis=shared))["is_other_copy"]
+        assert (await ann.post("ping", basis=own))["is_other_copy"] is is_other
+    assert (await ann.call("move", move="say", match=1, arguments={"word": "two"}, basis=own))["is_other_copy"]
+
+
 async def test_losing_a_member_disconnects_no_guest_but_locking_a_phone_does(wifi):
     (first, second, _), (ann, bob) = await match(wifi, 3)
     await first.crash()

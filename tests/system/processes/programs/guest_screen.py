@@ -49,8 +49,11 @@ def main(name, folder, ticket, **options):
     options |= {"name": name, "plays": False}
     with join_room(Taps, ticket, **options) if ticket else create_room(Taps, **options) as room:
         for request in map(json.loads, sys.stdin):
-            if request["do"] == "start":
-                room.start().result()
+            match request["do"]:
+                case "start" | "continue_alone" as method:
+                    getattr(room, method)().result()
+                case "kick":
+                    room.kick(request["name"]).result()
             room.poll()
             names = ("url", "ticket", "view", "is_host", "is_paused", "survives_crash", "failures_survived")
             status = {each: getattr(room, each) for each in names}

@@ -32,7 +32,7 @@ async function move() {
   try {
     record("confirmed", { entry, position: await room.send("dig", { entry }) });
   } catch (error) {
-    record("rejected", { entry, text: error.message });
+    record(error.message.includes("may have counted") ? "unknown" : "rejected", { entry, text: error.message });
   }
   pending.delete(entry);
 }
