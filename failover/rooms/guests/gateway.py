@@ -265,6 +265,7 @@ class Gateway:
             last_call = guest.last_call  # the host would answer the same
         else:
             command = self._command(body)
+            await self._check_confirmed(guest_id, fields.optional_count(body, "confirmed") or 0)
             if not await self._includes_basis(body):
                 command = commands.Outdated()  # only the host knows whether an earlier attempt has run the call
             caller = Caller(token_hash, client.address, self._unix_time())
@@ -293,6 +294,13 @@ class Gateway:
     def _lacks_call(self, guest_id: bytes, number: int) -> bool:
         guest = self._member.state.room.guests.get(guest_id)
         return guest is not None and guest.number < number
+
+    async def _check_confirmed(self, guest_id: bytes, confirmed: int) -> None:
+        """Defer a call until a poll has reported the guest's lost moves, which its higher number would hide."""
+        if self._lacks_call(guest_id, confirmed):
+            await self._member.read_barrier()  # this member may only be behind
+        if self._lacks_call(guest_id, confirmed):
+            raise HttpError(429, "This copy of the game lacks the `confirmed` call. Poll first.", RETRY_AFTER)
 
     async def _wait_for_call(self, guest_id: bytes, number: int) -> None:
         """Wait until a guest's call has been run, because a page that is unloading sends all calls at once."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from failover.rooms import create_room
+from failover.rooms.protocol.answers import OUTDATED
 from tests.integration.rooms.support.phones import Parlor, Runners
 from tests.support.waiting import wait_for
 from tests.system.support.ports import free_ports
@@ -28,6 +29,24 @@ window.fetch = (url, options) => {
 };
 window.room = connect();
 room.on("event", (value) => events.push(value));
+"""
+LOSE_A_MOVE = """
+const realFetch = fetch;
+let releasePolls;
+const callAnswered = new Promise((resolve) => (releasePolls = resolve));
+window.fetch = async (url, options) => {
+  if (options.body.includes('"one"')) return Response.json({ rejected: null }); // as if from another copy
+  if (url.endsWith("poll")) await callAnswered;
+  return realFetch(url, options).finally(releasePolls);
+};
+room.send("say", { word: "one" });
+room.send("say", { word: "two" });
+"""
+REJECT_A_RETRY = """
+const realFetch = fetch;
+const replies = [Response.error(), Response.json({ rejected: arguments[0] })];
+window.fetch = (url, options) => (url.endsWith("call") ? replies.shift() : realFetch(url, options));
+return room.send("say", { word: "one" }).catch((error) => error.message);
 """
 
 
@@ -89,6 +108,19 @@ def test_a_move_that_the_room_lacks_is_announced_once(game, browser):
         token = browser.run("return requests.at(-1).token")
         visit(browser, f"{room.url}#token={token}&confirmed=3", "connected")  # as if from another copy's computer
         until(browser, "room.notice.includes('moves were discarded') && requests.at(-1).confirmed === 0")
+
+
+def test_a_call_that_overtakes_the_poll_does_not_hide_a_lost_move(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run(LOSE_A_MOVE)
+        until(browser, "room.notice.includes('moves were discarded') && String(events) === 'two'")
+
+
+def test_a_retry_that_an_older_member_rejects_as_outdated_may_have_counted(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        assert "may have counted" in browser.run(REJECT_A_RETRY, OUTDATED)
 
 
 def test_a_link_with_another_token_does_not_cost_the_seat(game, browser):

@@ -22,6 +22,8 @@ const BODY_SIZE_MAX = 65536;
 const KEEPALIVE_MAX = 4096;
 const PENDING_MAX = 256;
 const SEATS_KEPT = 8;
+// A member with failover 0.4.0 sends this reason without `is_other_copy`.
+const OUTDATED = "That was chosen in another copy of the game, so it had no effect.";
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const hex = (byte) => byte.toString(16).padStart(2, "0");
@@ -385,7 +387,8 @@ class Room {
     await this.#search;
     const aborter = new AbortController();
     this.#inFlight.add(aborter);
-    const response = await post(this.#origin, path, { room: this.#room, ...body }, timeoutMs, aborter);
+    const request = { room: this.#room, confirmed: this.#confirmed, ...body };
+    const response = await post(this.#origin, path, request, timeoutMs, aborter);
     const wasCurrent = this.#inFlight.delete(aborter);
     const hasFailed = !isFinal(response) && wasCurrent;
     // WebKit aborts a page's requests when a navigation begins. That is no failure of the member.
@@ -671,7 +674,7 @@ class Room {
       call.body.number ??= ++this.#number;
       this.#saveTab();
       const response = await this.#ask("call", { ...call.body, token: this.#token }, () => (call.isUncertain = true));
-      if (response.is_other_copy && call.isUncertain) {
+      if ((response.is_other_copy || response.rejected === OUTDATED) && call.isUncertain) {
         return { error: "That was sent to another copy of the game, and may have counted only there." };
       }
       if (response.status !== 409) return response;

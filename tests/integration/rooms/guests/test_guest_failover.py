@@ -169,8 +169,11 @@ async def test_a_guest_learns_through_any_member_that_a_rejoin_has_discarded_its
     await laptops[0].room.rejoin()
     await trio.sleep(5)
     for guest, expected in zip(guests, ([MOVES_LOST], []), strict=True):
+        confirmed = guest.number
+        await guest.call("move", move="say", match=1, arguments={"word": "two"}, confirmed=confirmed)
         for guest.laptop in laptops:
-            assert (await guest.post("poll", confirmed=guest.number))["announcements"] == expected
+            assert (await guest.post("poll", confirmed=confirmed))["announcements"] == expected
+        assert (await guest.repeat("say", word="two"))["rejected"] is None
 
 
 async def test_a_member_reports_that_it_has_another_copy_than_the_one_that_a_guest_has_seen(wifi):
