@@ -50,6 +50,7 @@ FREE_BYTES = 1024
 """The part of each body that does not count as "bytes", so that many guests can share an IP address."""
 APPROVAL_PAGE_WAIT_S = 1.0
 MOVES_LOST = "The game continued from another copy, so your latest moves were discarded."
+SEAT_ELSEWHERE = "Your seat is in another copy of the game. Wait for its computer, or join this copy again."
 _COOKIE = "failover-guest"
 """Holds a token's hash. It only shows whose phone is downloading a file, and authorizes nothing."""
 _ANY_ORIGIN = ("access-control-allow-origin", "*")  # safe, because no request is authorized by a cookie
@@ -164,12 +165,10 @@ class Gateway:
     async def _ping(self, body: dict[str, Any], client: Client) -> str:
         if not self._link.connectivity.paused:
             await self._member.read_barrier()
-        view = self._member.state
-        generation, revision = fields.basis(body) or (view.generation, 0)
         return dumps(
             {
-                "room": view.room.public_id,
-                "is_other_copy": generation != view.generation and not view.includes(generation, revision),
+                "room": self._member.state.room.public_id,
+                "is_other_copy": self._is_other_copy(body),
                 "is_paused": bool(self._link.connectivity.paused),
                 "interruption": self._interruption(),
             }
@@ -307,6 +306,12 @@ class Gateway:
         while (guest := self._member.state.room.guests.get(guest_id)) is not None and guest.number < number:
             await self._member.state.changed.wait()
 
+    def _is_other_copy(self, body: dict[str, Any]) -> bool:
+        """Return whether the guest has seen a state of another generation that this history lacks."""
+        view = self._member.state
+        generation, revision = fields.basis(body) or (view.generation, 0)
+        return generation != view.generation and not view.includes(generation, revision)
+
     async def _includes_basis(self, body: dict[str, Any]) -> bool:
         """Return whether the room's history includes the state on which the guest chose a call."""
         basis = fields.basis(body)
@@ -404,6 +409,10 @@ class Gateway:
             await self._limits.throttle("request", client)
             await self._member.read_barrier()  # the guest may have just joined through another member
         if (guest := self._member.state.room.find_guest(token_hash)) is None:
+            if self._is_other_copy(body) and not all(each.is_connected for each in self._member.members):
+                # A missing computer may still have the seat, and a client stops for good if its poll gets 410.
+                status = 503 if limit == "poll" else 410
+                raise HttpError(status, SEAT_ELSEWHERE, details={"is_other_copy": True})
             raise self._refusal(token_hash)
         self.active.add(guest.id)
         self._last_request_at = trio.current_time()

@@ -390,6 +390,7 @@ class Room {
     const request = { room: this.#room, confirmed: this.#confirmed, ...body };
     const response = await post(this.#origin, path, request, timeoutMs, aborter);
     const wasCurrent = this.#inFlight.delete(aborter);
+    if (response.status === 503 && response.is_other_copy) this.#change({ notice: response.error });
     const hasFailed = !isFinal(response) && wasCurrent;
     // WebKit aborts a page's requests when a navigation begins. That is no failure of the member.
     if (response.status === 429 || (hasFailed && this.#isMoving === "navigating")) {
@@ -463,6 +464,7 @@ class Room {
       const origin = this.#origin;
       const body = { token: this.#token, revision: this.#revision, event: this.#event, wait: origin === polled };
       body.confirmed = this.#confirmed;
+      body.basis = this.#basis;
       const timeoutMs = body.wait ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
       const response = await (this.player ? this.#attempt("poll", body, timeoutMs) : this.#askExplained("poll", body));
       if (response.status === 410 || response.status === 400) return response;

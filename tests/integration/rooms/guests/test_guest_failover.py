@@ -192,6 +192,30 @@ async def test_a_member_reports_that_it_has_another_copy_than_the_one_that_a_gue
     assert (await ann.call("move", move="say", match=1, arguments={"word": "two"}, basis=own))["is_other_copy"]
 
 
+async def test_a_guest_whose_seat_is_in_another_copy_is_turned_away_only_once_the_split_has_ended(wifi):
+    laptops, (ann, _) = await match(wifi, 2)
+    home, other = laptops
+    await trio.sleep(2)
+    home.turn_wifi_off()
+    await trio.sleep(3)
+    for laptop in laptops:
+        await laptop.room.continue_alone()
+    await ann.move("say", word="one")
+    basis = (await ann.poll(wait=False))["basis"]
+    await other.until(lambda room: room.is_owner)
+    await other.room.kick("Ann")
+    ann.laptop = other
+    assert (await ann.post("poll", basis=basis))["status"] == 503
+    assert (await ann.call("ready", basis=basis))["is_other_copy"]
+    home.turn_wifi_on()
+    for laptop in laptops:
+        await laptop.until(lambda room: room.is_split)
+    assert (await ann.post("poll", basis=basis))["status"] == 503
+    await home.room.rejoin()
+    await trio.sleep(5)
+    assert (await ann.post("poll", basis=basis))["status"] == 410
+
+
 async def test_losing_a_member_disconnects_no_guest_but_locking_a_phone_does(wifi):
     (first, second, _), (ann, bob) = await match(wifi, 3)
     await first.crash()
