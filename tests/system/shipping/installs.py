@@ -22,6 +22,7 @@ from tests.tools.lowest import PIP_INSTALL, SHOWCASE
 GAME_TESTS = (
     "tests/system/ui/test_party.py::test_two_phones_and_a_bot_play_a_round_across_a_crash_of_the_screen",
     "tests/system/processes/test_bumpers.py",
+    "tests/system/processes/test_room_examples.py::test_the_readme_game_keeps_its_secret_when_the_host_is_killed",
 )
 # The whole `test` extra would hide a dependency that the project fails to declare.
 GAME_TEST_REQUIREMENTS = ("pytest", "pytest-trio", "pytest-timeout", "hypothesis", "pygame-ce")
@@ -46,7 +47,7 @@ def check_all() -> None:
 
 
 def _play_in_windows(python: Path, folder: Path) -> None:
-    """Play the party game and Bumpers, from a copy of the tests that has no source tree beside it."""
+    """Play the party game, Bumpers and the README's programs, from a copy of the tests without the source."""
     for name in ("tests", "docs/examples"):
         shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md"):

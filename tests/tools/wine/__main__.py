@@ -73,6 +73,7 @@ def _steps(windows: Windows, options: argparse.Namespace) -> Steps:
         "counter": partial(counter.run, windows, ("Windows", "Windows", "Windows")),
         "room": partial(room.run, windows),
         "showcase": showcase,
+        "README programs": partial(pytest, "-m", "long", "tests/system/portable/test_readme_programs.py"),
         "mixed cluster, founded on Windows": partial(counter.run, windows, ("Windows", "Linux", "Linux")),
         "mixed cluster, founded on Linux": partial(counter.run, windows, ("Linux", "Windows", "Windows")),
         "quick tests": partial(windows.run, "python", "-m", *QUICK_TESTS, *PYTEST_OPTIONS),

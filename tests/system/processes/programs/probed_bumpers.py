@@ -28,8 +28,9 @@ def draw_and_record(screen, world, me, **texts):
 
 def answer():
     has_drawn.wait()
-    while os.read(0, 1):  # a buffered read would hold a lock when the program exits
-        print("Frame:", json.dumps(latest), flush=True)
+    while byte := os.read(0, 1):  # a buffered read would hold a lock when the program exits
+        if byte == b"\n":
+            print("Frame:", json.dumps(latest), flush=True)
 
 
 drawing.draw = draw_and_record

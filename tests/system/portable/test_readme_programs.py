@@ -1,0 +1,76 @@
+"""The README's three programs survive a killed host on any system. The Wine tests run this file."""
+
+import json
+import shutil
+from contextlib import closing
+
+import psutil
+import pytest
+
+from tests.support import readme
+from tests.support.paths import ROOT
+from tests.support.waiting import wait_for
+from tests.system.processes.support.example_runner import Terminals
+from tests.system.support.ports import free_ports
+
+# On Linux, CI plays the same programs in real windows: see test_bumpers.py and test_room_examples.py.
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("relaxed_timing", "rooms_folder")]
+
+NAMES = ["Ada", "Ben", "Cyn"]
+PROBE = ROOT / "tests/system/processes/programs/probed_bumpers.py"
+
+
+def kill_host(games, observer):
+    """Return the survivors' numbers. On Windows, the host is a child of the launcher that the test has started."""
+    host = observer.wait_for_host()
+    psutil.Process(host.pid).kill()
+    games.running[NAMES.index(host.name)].wait()
+    return [number for number, name in enumerate(NAMES) if name != host.name]
+
+
+def frame(games, number):
+    games.type(number, "")
+    return json.loads(games.expect(number, "Frame: (.*)")[1])
+
+
+def wait_for_motion(games, number):
+    """Wait for more frames with all the cars than a dead host could have left in flight."""
+    seen = set()
+
+    def has_moved():
+        shown = frame(games, number)
+        if sorted(shown["cars"]) == NAMES:
+            seen.add(str(shown["balls"]))
+        return len(seen) > 20
+
+    wait_for(has_moved, lambda: f"motion: {frame(games, number)}")
+
+
+@pytest.mark.parametrize("program", [readme.OWN_SERVER, readme.PORTED_LOOP], ids=["server", "loop"])
+def test_bumpers_keeps_its_cars_and_keeps_moving(program, observer, tmp_path, monkeypatch):
+    monkeypatch.setenv("SDL_VIDEODRIVER", "dummy")
+    script = shutil.copytree(ROOT / "docs/examples/bumpers", tmp_path / "bumpers") / "game.py"
+    (port,) = free_ports(1)
+    script.write_text(program.replace("5555", str(port)), encoding="utf-8")
+    with closing(Terminals(PROBE)) as games:
+        games.start(str(script), NAMES[0])
+        code = frame(games, 0)["status"].split()[1]
+        for number in (1, 2):
+            games.start(str(script), NAMES[number], code)
+            frame(games, number)
+        wait_for_motion(games, 2)
+        for survivor in kill_host(games, observer):
+            wait_for_motion(games, survivor)
+
+
+def test_the_guessing_game_keeps_its_guesses(observer, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+    script = tmp_path / "game.py"
+    script.write_text(readme.GUESS, encoding="utf-8")
+    with closing(Terminals(script)) as games:
+        games.gather(*NAMES)
+        games.type(0, "0")
+        games.expect(0, "Higher")
+        first, second = kill_host(games, observer)
+        games.type(first, "101")
+        games.expect(second, r"'tried': \[0, 101\]")
