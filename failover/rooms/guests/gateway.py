@@ -50,7 +50,7 @@ FREE_BYTES = 1024
 """The part of each body that does not count as "bytes", so that many guests can share an IP address."""
 APPROVAL_PAGE_WAIT_S = 1.0
 MOVES_LOST = "The game continued from another copy, so your latest moves were discarded."
-SEAT_ELSEWHERE = "Your seat is in another copy of the game. Wait for its computer, or join this copy again."
+SEAT_ELSEWHERE = "Your seat is in another copy of the game. Wait for its computer, or reload to join this copy."
 _COOKIE = "failover-guest"
 """Holds a token's hash. It only shows whose phone is downloading a file, and authorizes nothing."""
 _ANY_ORIGIN = ("access-control-allow-origin", "*")  # safe, because no request is authorized by a cookie
