@@ -36,6 +36,7 @@ def violations(records, history="Ada.1 bell.0 Ada.2"):
 LOST = record("confirmed", entry="Ada.3", position=3)
 LOST_TAP = record("confirmed", name=PHONE_NAME, entry="Phone.1", position=3)
 REJOIN = record("chose", 2, choice="rejoin")
+DISCARDED = record("MovesDiscarded", 3)
 FIRST_EVENT = record("event", entry="Ada.1", position=0)
 THIRD_EVENT = record("event", entry="Ada.2", position=2)
 MISSED = record("EventsMissed")
@@ -44,11 +45,13 @@ CASES = {
     "kept move": ([record("confirmed", entry="Ada.2", position=2)], set()),
     "reordered move": ([record("confirmed", entry="Ada.2", position=1)], {"lost"}),
     "lost move": ([LOST], {"lost"}),
-    "consent": ([LOST, REJOIN], set()),
-    "another player's consent": ([LOST, REJOIN | {"name": "Ben"}], {"lost"}),
-    "consent in another round": ([LOST, REJOIN | {"at": 101}], {"lost"}),
-    "uninformed phone": ([LOST_TAP, REJOIN], {"lost"}),
-    "informed phone": ([LOST_TAP, REJOIN, record("announcement", name=PHONE_NAME)], set()),
+    "consent": ([LOST, REJOIN, DISCARDED], set()),
+    "unreported loss": ([LOST, REJOIN], {"lost"}),
+    "loss after the rejoin": ([LOST | {"at": 4}, REJOIN, DISCARDED], {"lost"}),
+    "another player's consent": ([LOST, REJOIN | {"name": "Ben"}, DISCARDED], {"lost"}),
+    "consent in another round": ([LOST, REJOIN | {"at": 101}, DISCARDED | {"at": 102}], {"lost"}),
+    "uninformed phone": ([LOST_TAP, REJOIN, DISCARDED], {"lost"}),
+    "informed phone": ([LOST_TAP, REJOIN, DISCARDED, record("announcement", name=PHONE_NAME)], set()),
     "applied rejection": ([record("rejected", entry="Ada.2")], {"rejected but applied"}),
     "skipped event": ([FIRST_EVENT, THIRD_EVENT], {"events"}),
     "reported gap": ([FIRST_EVENT, MISSED, THIRD_EVENT], set()),

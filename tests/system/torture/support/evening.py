@@ -35,7 +35,7 @@ FAULTS = (*PHONE_FAULTS, "crash", "lose power", "quit")
 GAP_S = (0.0, 3.0)
 LASTS_S = (0.5, 2.0, 5.0, 12.0)
 """The longest fault outlasts both `continue_after_s` and the longest wait that needs no reason."""
-RETRY_S = 3.0
+RETRY_S = 2.0
 """How long a player waits before repeating a kick or a choice."""
 SPLITS_EVERY = 4
 
@@ -193,7 +193,7 @@ class Evening:
     def _help_players(self) -> None:
         """Do what the players would: restart the game, repeat a kick, and choose a copy of a split game."""
         for person in list(self._players):
-            if person.is_kicked and not person.is_running and _was_turned_away(person):
+            if person.is_kicked and _was_turned_away(person) and person not in self._outages:
                 self._players.remove(person)
             elif person not in self._outages:
                 self._start(person)
@@ -366,6 +366,5 @@ def _has_played(person: Person, since: float) -> bool:
 
 
 def _was_turned_away(person: Person) -> bool:
-    """Return whether the person's last process has ended with an explanation."""
-    last = [each for each in person.records if each["process"] == person.records[-1]["process"]]
-    return any(each["kind"] == "refused" or "You were removed" in each.get("text", "") for each in last)
+    """Return whether the person has tried to return, and has been refused."""
+    return not person.is_running and person.records[-1]["kind"] == "refused"

@@ -21,6 +21,8 @@ PHONE_NAME = "Phone"
 UNEXPLAINED_MAX_S = 8.0
 SCREEN_GAP_MAX_S = 0.3
 """A longer gap between two screens means that the program itself was frozen or starved."""
+PHONE_REPLY_S = 5.0
+"""A phone resolves a call up to four seconds after its reply, so a notice of its loss can come first."""
 AUTOMATIC = ("bell", "lap")
 """The sources of the entries that are not moves."""
 LAPS_WITHOUT_BELL_MAX = 10
@@ -38,7 +40,7 @@ def judge(records: list[Record], round_ends: list[float], verdict: Verdict) -> d
     judged_until = max(round_ends, default=0.0)
     reported = [each for each in kinds["confirmed"] + kinds["event"] if each["at"] < judged_until]
     missing = [each for each in reported if history[each["position"] :][:1] != [each["entry"]]]
-    consent = Consent(kinds["chose"], kinds["announcement"], round_ends)
+    consent = Consent(kinds, round_ends)
     waits = [wait for process in processes for wait in _unexplained_waits(process)]
     applied = Counter(history)
 
@@ -62,20 +64,27 @@ def judge(records: list[Record], round_ends: list[float], verdict: Verdict) -> d
 
 
 class Consent:
-    """A player's choice to rejoin gives up only what that player has seen in the same round."""
+    """A choice to rejoin gives up what that player has seen in the same round, until the loss is reported."""
 
-    def __init__(self, choices: list[Record], announcements: list[Record], round_ends: list[float]) -> None:
-        self._rejoins = [each for each in choices if each["choice"] == "rejoin"]
-        self._announcements = announcements
+    def __init__(self, kinds: dict[str, list[Record]], round_ends: list[float]) -> None:
         self._round_ends = round_ends
+        rejoins = {(each["name"], self._round_of(each)) for each in kinds["chose"] if each["choice"] == "rejoin"}
+        self._discards = [
+            each for each in kinds["MovesDiscarded"] if (each["name"], self._round_of(each)) in rejoins
+        ]
+        self._announcements = kinds["announcement"]
 
     def covers(self, record: Record) -> bool:
-        names = {each["name"] for each in self._rejoins if self._round_of(each) == self._round_of(record)}
+        names = {each["name"] for each in self._discards if self._follows(each, record)}
         if record["name"] != PHONE_NAME:
             return record["name"] in names
         # A phone has no copy to give up. It must be notified if a laptop gives up its moves.
-        is_notified = any(self._round_of(each) == self._round_of(record) for each in self._announcements)
+        is_notified = any(self._follows(each, record) for each in self._announcements)
         return bool(names) and (is_notified or record["kind"] == "event")
+
+    def _follows(self, notice: Record, record: Record) -> bool:
+        margin_s = PHONE_REPLY_S if record["name"] == PHONE_NAME else 0.0
+        return notice["at"] >= record["at"] - margin_s and self._round_of(notice) == self._round_of(record)
 
     def _round_of(self, record: Record) -> int:
         return bisect.bisect(self._round_ends, record["at"])
