@@ -30,8 +30,14 @@ pytest_plugins = ["tests.support.folder_rules", "tests.support.strict_ci"]
 Require = Callable[[bool, str], None]
 
 
-def pytest_configure() -> None:
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--idle-priority", action="store_true", help="use only otherwise idle CPU time (Linux)")
+
+
+def pytest_configure(config: pytest.Config) -> None:
     """Set up the process-wide state that the tests' child processes inherit."""
+    if config.getoption("--idle-priority"):
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     # Members must not contact this computer's logind. The tests that need one start a private bus.
     os.environ["DBUS_SYSTEM_BUS_ADDRESS"] = "unix:path=/nonexistent"
     os.environ.pop("DBUS_SESSION_BUS_ADDRESS", None)  # nor its screen saver

@@ -1,7 +1,7 @@
 """Defines what each tier of `python -m tests` runs.
 
-A tier is a sequence of stages. Tests in real time never share a stage with CPU-bound work, because a member that
-gets no CPU time for 0.8 s is considered to have failed.
+A tier is a sequence of stages. A member that gets no CPU time for 0.8 s is considered to have failed, so CPU-bound
+work shares a stage with tests in real time only at idle priority.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ IN_PARALLEL = (WORKERS, "--dist=loadgroup", "--durations=10")
 
 LINT: Stage = (("ruff", "check", "."), ("ruff", "format", "--check", "."))
 TYPES = ("mypy",)
-DETERMINISTIC_FOLDERS = ("tests/unit", "tests/integration", "tests/simulation")
+VIRTUAL_TIME_FOLDERS = ("tests/integration", "tests/simulation")
+SYSTEM_TESTS = ("pytest", "tests/system", *IN_PARALLEL)
+# These use the CPU time that the real-time tests leave, so one test can take several times as long as usual.
+VIRTUAL_TIME_TESTS = ("pytest", *VIRTUAL_TIME_FOLDERS, *IN_PARALLEL, "--idle-priority", "--timeout=1800")
 
 SCENARIOS = (
     # The guarantees of docs/reference/guarantees.md. 1: at most one host.
@@ -68,24 +71,24 @@ PORTABLE: Tier = (
     (("pytest", "tests/unit", "tests/integration", *IN_PARALLEL),),
     (("pytest", "tests/system/portable", *IN_PARALLEL),),
 )
-REAL_TIME: Tier = ((("pytest", "tests/system", *IN_PARALLEL),),)
+REAL_TIME: Tier = ((SYSTEM_TESTS,),)
 ALL: Tier = (
     LINT,
     (
-        ("pytest", *DETERMINISTIC_FOLDERS, *IN_PARALLEL),
+        ("pytest", "tests/unit", *IN_PARALLEL),
         TYPES,
         (*WINE, "--only=tests"),
         (*LOWEST, "--only=tests"),
         (*NEWEST, "--only=tests"),
         (*PACKAGES, "--build"),
     ),
-    *REAL_TIME,
+    (SYSTEM_TESTS, VIRTUAL_TIME_TESTS),
     # These play real games in the environments that were built above, two at a time.
     ((*PACKAGES, "--short", "--no-build"), (*WINE, "--only=showcase")),
     ((*LOWEST, "--only=showcase"), (*NEWEST, "--only=showcase")),
 )
 LONG: Tier = (
-    (("pytest", "-m", "long", *DETERMINISTIC_FOLDERS, *IN_PARALLEL),),
+    (("pytest", "-m", "long", "tests/unit", *VIRTUAL_TIME_FOLDERS, *IN_PARALLEL),),
     (("pytest", "-m", "long", "tests/system", *IN_PARALLEL),),
     (("tests.tools.newest", "--unlocked"),),
 )
