@@ -123,6 +123,18 @@ def test_a_retry_that_an_older_member_rejects_as_outdated_may_have_counted(game,
         assert "may have counted" in browser.run(REJECT_A_RETRY, OUTDATED)
 
 
+def test_a_page_shows_that_it_is_reconnecting_if_its_member_answers_only_pings(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run("""
+            window.workingFetch = fetch;
+            window.fetch = (url, options) => url.endsWith("poll") ? Promise.reject() : workingFetch(url, options);
+        """)
+        until(browser, "room.status === 'reconnecting'")
+        browser.run("window.fetch = workingFetch")
+        until(browser, "room.status === 'connected'")
+
+
 def test_a_link_with_another_token_does_not_cost_the_seat(game, browser):
     with create_room(game, name="TV", plays=False) as room:
         play(browser, room)

@@ -455,11 +455,13 @@ class Room {
   /** Poll until the guest is no longer in the room, and return the response that shows that. */
   async #follow() {
     let polled = null;
+    let silence = null; // outlasts failed polls, because a member can answer a ping and then fail
     for (;;) {
       if (document.hidden && polled) {
         polled = null; // a locked phone counts as disconnected, even if its browser keeps running
         await this.#until(() => !document.hidden);
       }
+      silence ??= setTimeout(() => this.#onSilence(), POLL_TIMEOUT_MS + NOTICE_AFTER_MS);
       await this.#search;
       const origin = this.#origin;
       const body = { token: this.#token, revision: this.#revision, event: this.#event, wait: origin === polled };
@@ -467,6 +469,10 @@ class Room {
       body.basis = this.#basis;
       const timeoutMs = body.wait ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
       const response = await (this.player ? this.#attempt("poll", body, timeoutMs) : this.#askExplained("poll", body));
+      if (isFinal(response)) {
+        clearTimeout(silence);
+        silence = null;
+      }
       if (response.status === 410 || response.status === 400) return response;
       polled = response.status === 200 ? origin : null;
       if (!polled) continue;
@@ -479,6 +485,10 @@ class Room {
         if (running && running !== this.#origin) this.#use(running);
       } else if (origin !== location.origin) this.#move();
     }
+  }
+
+  #onSilence() {
+    if (this.status === "connected") this.#change({ status: "reconnecting" });
   }
 
   #update({ revision, timers, is_paused: isPaused, missing, interruption = "", state, basis, ...news }) {
