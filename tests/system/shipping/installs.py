@@ -48,7 +48,7 @@ def check_all() -> None:
 
 def _play_in_windows(python: Path, folder: Path) -> None:
     """Play the party game, Bumpers and the README's programs, from a copy of the tests without the source."""
-    for name in ("tests", "docs/examples"):
+    for name in ("tests", "docs"):
         shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md"):
         shutil.copy(ROOT / name, folder)
