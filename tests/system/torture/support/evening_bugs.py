@@ -7,12 +7,14 @@ import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+import trio
+
 from failover.hosting.period import Period
 from failover.rooms import Room
 from failover.rooms.host.proposer import Proposer
+from failover.rooms.player.requests import KeyedRequest
 from failover.rooms.protocol.commands import Batch, Move
 from failover.rooms.reply import Reply
-from failover.state.deduplication import ClientSessions
 
 
 @dataclass(frozen=True)
@@ -38,8 +40,15 @@ def host_drops_its_first_move() -> None:
 
 
 def retried_move_runs_again() -> None:
-    ClientSessions.is_new = lambda self, caller: True
-    ClientSessions.reply = lambda self, caller: None
+    """A player whose move is slow to be answered sends it again, with a new idempotency key."""
+    send = KeyedRequest.send
+
+    async def send_impatiently(self, member):
+        with trio.move_on_after(0.1):
+            return await send(self, member)
+        return await send(KeyedRequest(member, self.command), member)
+
+    KeyedRequest.send = send_impatiently
 
 
 def pause_has_no_prompt() -> None:
