@@ -20,10 +20,12 @@ def test_every_folder_of_tests_runs_once(option):
 
 
 @pytest.mark.parametrize("options", [[], ["tests/system"], *([option] for option in OPTIONS)], ids=str)
-def test_nothing_runs_beside_the_real_time_tests(options):
+def test_nothing_takes_cpu_time_from_the_real_time_tests(options):
     (stage,) = [each for each in choose_tier(options) if "tests/system" in " ".join(paths_in(each))]
-    assert len(stage) == 1
-    assert all(path.startswith("tests/system") for path in paths_in(stage))
+    real_time, *others = stage
+    assert all(path.startswith("tests/system") for path in paths_in([real_time]))
+    assert "--idle-priority" not in real_time
+    assert all("--idle-priority" in command for command in others)
 
 
 @pytest.mark.parametrize("scenario", stages.SCENARIOS)
