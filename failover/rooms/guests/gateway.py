@@ -50,6 +50,7 @@ FREE_BYTES = 1024
 """The part of each body that does not count as "bytes", so that many guests can share an IP address."""
 APPROVAL_PAGE_WAIT_S = 1.0
 MOVES_LOST = "The game continued from another copy, so your latest moves were discarded."
+MOVES_MISSING = "You are now in another copy of the game, which lacks your latest moves."
 SEAT_ELSEWHERE = "Your seat is in another copy of the game. Wait for its computer, or reload to join this copy."
 _COOKIE = "failover-guest"
 """Holds a token's hash. It only shows whose phone is downloading a file, and authorizes nothing."""
@@ -239,7 +240,7 @@ class Gateway:
             news = self._heartbeat() | self._reporter.events(view, guest, event)
             if has_lost_moves:
                 news["has_lost_moves"] = True
-                news["announcements"].append(MOVES_LOST)
+                news["announcements"].append(MOVES_MISSING if self._is_computer_missing() else MOVES_LOST)
             news["basis"] = f"{view.generation.hex()}-{view.room.revision}"
             if self._streamed is None:
                 state = self._reporter.state(view.room, guest)
@@ -311,6 +312,9 @@ class Gateway:
         view = self._member.state
         generation, revision = fields.basis(body) or (view.generation, 0)
         return generation != view.generation and not view.includes(generation, revision)
+
+    def _is_computer_missing(self) -> bool:
+        return not all(each.is_connected for each in self._member.members)
 
     async def _includes_basis(self, body: dict[str, Any]) -> bool:
         """Return whether the room's history includes the state on which the guest chose a call."""
@@ -409,7 +413,7 @@ class Gateway:
             await self._limits.throttle("request", client)
             await self._member.read_barrier()  # the guest may have just joined through another member
         if (guest := self._member.state.room.find_guest(token_hash)) is None:
-            if self._is_other_copy(body) and not all(each.is_connected for each in self._member.members):
+            if self._is_other_copy(body) and self._is_computer_missing():
                 # A missing computer may still have the seat, and a client stops for good if its poll gets 410.
                 status = 503 if limit == "poll" else 410
                 raise HttpError(status, SEAT_ELSEWHERE, details={"is_other_copy": True})

@@ -195,3 +195,40 @@ def test_a_phone_stays_in_its_own_copy_of_a_split_game(tmp_path, require, lan):
             evening.check()
 
     call_inside(lan.namespaces[phones], play)
+
+
+def test_a_phone_returns_to_the_copy_that_has_its_move_when_that_laptop_responds_again(tmp_path, require, lan):
+    require_engines(require, "chromium")
+    home, other, phones = range(3)
+
+    def split(evening):
+        """Let both laptops continue, and return when only the phone's own laptop has its tap."""
+        lan.drop_incoming(home, {other})
+        lan.drop_incoming(other, {home, phones})
+        for number, laptop in evening.laptops.items():
+            wait_for(lambda number=number: evening.status(number)["is_paused"])
+            laptop.ask("continue_alone")
+        del evening.laptops[other]
+        evening.tap()
+        evening.check()
+        lan.drop_incoming(other, {home})
+
+    def play():
+        with Evening(lan, tmp_path) as evening:
+            evening.start(home)
+            evening.start(other)
+            phone = evening.enter_context(open_phone())
+            evening.join(phone, evening.status(home)["url"])
+            evening.start_match()
+            evening.wait_until_safe()
+            split(evening)
+            lan.drop_incoming(home, {other, phones})
+            evening.wait_for_move(phone, lan.addresses[other])
+            phone.until_shown("A missing computer may have your latest moves")
+            with phone.in_use():
+                lan.drop_incoming(home, {other})
+                evening.check()
+                evening.tap()
+                evening.check()
+
+    call_inside(lan.namespaces[phones], play)

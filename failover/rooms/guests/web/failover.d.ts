@@ -12,7 +12,7 @@ export function connect<View = any, Lobby = any>(options?: { replay?: boolean })
  * - "joining": this phone has no seat. Ask for a name, and call `join`. A phone also returns to this status, and
  *   to the phase "connecting", if an owner gives its seat to another phone.
  * - "connected": the properties are current.
- * - "reconnecting": no computer has responded for a second. Calls wait.
+ * - "reconnecting": the page is not getting the game's state from any computer. Calls wait.
  * - "paused": the room is waiting for the computers in `missing`. Calls wait.
  * - "removed", "left": the guest is no longer in the room. This is final; reload the page to join again.
  */

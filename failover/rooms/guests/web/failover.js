@@ -15,6 +15,7 @@ const SPLIT_WAIT_MS = REQUEST_TIMEOUT_MS + OWN_COPY_WAIT_MS; // outlasts a ping 
 const RETRY_MS = 200;
 const NOTICE_AFTER_MS = 1000;
 const APPROVAL_POLL_MS = 1000;
+const FORMER_COPY_POLL_MS = 1000;
 const ANNOUNCEMENT_MS = 10000;
 const HOME_GRACE_MS = 30000;
 const QUIET_MS = 1000;
@@ -24,6 +25,9 @@ const PENDING_MAX = 256;
 const SEATS_KEPT = 8;
 // A member with failover 0.4.0 sends this reason without `is_other_copy`.
 const OUTDATED = "That was chosen in another copy of the game, so it had no effect.";
+const MOVES_LOST = "The game continued from another copy, so your latest moves were discarded.";
+const MAY_RETURN = "A missing computer may have your latest moves. Wait for it, or make a move to stay in this copy.";
+const HAS_RETURNED = "You are back in the copy of the game that has your moves.";
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const hex = (byte) => byte.toString(16).padStart(2, "0");
@@ -106,6 +110,9 @@ class Room {
   #revision = null;
   #basis = null;
   #confirmed = 0; // the number of the last accepted move, by which a member detects that its copy lacks it
+  #resumedBasis = null; // the last basis of the previous page in this tab
+  #formerBasis = null; // from reaching a copy that lacks a move until the next move: the basis of the copy that had it
+  #returnNotice = "";
   #event = null;
   #number = 0;
   #timers = [];
@@ -190,6 +197,7 @@ class Room {
     if (fragment.has("token") || fragment.has("route")) history.replaceState(null, "", location.pathname);
     const stored = await this.#findRoom();
     this.#sendCalls();
+    this.#watchFormerCopy();
     // Anyone can make a link with a token in it, so that one is stored only if it works or if there is no other.
     if (fragment.has("token") && !stored) this.#saveSeat(fragment.get("token"));
     let refusal = {};
@@ -219,6 +227,8 @@ class Room {
     this.#newToken = null;
     this.#revision = null;
     this.#confirmed = 0;
+    this.#formerBasis = null;
+    this.#returnNotice = "";
     this.#calls = [];
     this.#announcement = null;
     const seat = { player: null, seat: null, view: null, actions: [] };
@@ -251,6 +261,8 @@ class Room {
     this.#token = token;
     this.#revision = count("revision") ?? own.revision ?? null;
     this.#confirmed = count("confirmed") ?? own.confirmed ?? 0;
+    this.#resumedBasis = own.basis ?? null;
+    this.#formerBasis = (fragment.get("token") === token ? fragment.get("former") : own.formerBasis) ?? null;
     if (this.#event === null) this.#event = count("event") ?? own.event ?? null;
     this.#calls = own.calls.map((call) => ({ ...call, isUncertain: "number" in call.body }));
   }
@@ -344,6 +356,8 @@ class Room {
   #saveTab() {
     const calls = this.#calls.map(({ name, body }) => ({ name, body }));
     const tab = { token: this.#token, revision: this.#revision, event: this.#event, confirmed: this.#confirmed, calls };
+    tab.basis = this.#basis;
+    tab.formerBasis = this.#formerBasis;
     save("sessionStorage", "failover.tab", this.#isMoving === "navigating" ? {} : tab);
   }
 
@@ -450,6 +464,56 @@ class Room {
     });
   }
 
+  // --- returning to the copy that has this guest's moves ---
+
+  async #watchFormerCopy() {
+    for (;;) {
+      await this.#until(() => this.#formerBasis && this.player && !this.#isOut && !document.hidden);
+      await this.#checkFormerCopy();
+      await sleep(FORMER_COPY_POLL_MS);
+    }
+  }
+
+  /** Switch to a missing member if it has the moves that the current one lacks, or else tell the player. */
+  async #checkFormerCopy() {
+    const [origin, basis] = [this.#origin, this.#formerBasis];
+    const missing = this.#members.filter((each) => !this.#connectedMembers.includes(each)).map(originOf);
+    const ping = (target) => post(target, "ping", { room: this.#room, basis }, POLL_TIMEOUT_MS);
+    const isUnchanged = () => origin === this.#origin && basis === this.#formerBasis && !this.#search;
+    const current = await ping(origin);
+    if (current.status !== 200 || !isUnchanged()) return;
+    if (!missing.length) {
+      this.#formerBasis = null;
+      if (current.is_other_copy) this.#announce(MOVES_LOST);
+    }
+    this.#returnNotice = current.is_other_copy && missing.length ? MAY_RETURN : "";
+    this.#refreshNotice();
+    if (!this.#returnNotice) return;
+    const replies = await Promise.all(missing.map(ping));
+    // A member with an older library does not say which copy it has.
+    const former = missing[replies.findIndex((reply) => canPlayAt(reply) && "is_other_copy" in reply)];
+    if (!former || !isUnchanged() || this.#calls.length || this.#isMoving === "navigating") return;
+    this.#stopMoving();
+    this.#use(former);
+    this.#basis = basis;
+    this.#event = null; // each copy numbers its own events
+    this.#returnNotice = "";
+    this.#announce(HAS_RETURNED);
+    this.#emit("missed");
+  }
+
+  #onMoveAccepted(number) {
+    this.#confirmed = number;
+    this.#formerBasis = null;
+    this.#returnNotice = "";
+    this.#refreshNotice();
+  }
+
+  #onMovesMissing() {
+    this.#confirmed = 0;
+    this.#formerBasis = this.#basis ?? this.#resumedBasis;
+  }
+
   // --- the state ---
 
   /** Poll until the guest is no longer in the room, and return the response that shows that. */
@@ -477,7 +541,7 @@ class Room {
       polled = response.status === 200 ? origin : null;
       if (!polled) continue;
       if (!body.wait) this.#keepScreenAwake();
-      if (response.has_lost_moves && this.#confirmed === body.confirmed) this.#confirmed = 0;
+      if (response.has_lost_moves && this.#confirmed === body.confirmed) this.#onMovesMissing();
       this.#update(response);
       if (!this.player) polled = null; // a paused member that is behind has sent no state, so ask for it again
       if (response.is_paused) {
@@ -531,8 +595,12 @@ class Room {
     this.#change({ notice: this.#fullNotice });
   }
 
+  #refreshNotice() {
+    if (this.notice !== this.#fullNotice) this.#change({ notice: this.#fullNotice });
+  }
+
   get #fullNotice() {
-    return [this.#announcement?.text, this.#roomNotice].filter(Boolean).join(" ");
+    return [this.#announcement?.text, this.#returnNotice, this.#roomNotice].filter(Boolean).join(" ");
   }
 
   /** Only a secure page has this API. Safari may refuse until the player taps, so each call tries again. */
@@ -604,6 +672,7 @@ class Room {
     this.#saveTab();
     const seat = new URLSearchParams({ token: this.#token, revision: this.#revision, event: this.#event });
     seat.set("confirmed", this.#confirmed);
+    if (this.#formerBasis) seat.set("former", this.#formerBasis);
     location.replace(`${this.#origin}${location.pathname}#${seat}`);
     await sleep(REQUEST_TIMEOUT_MS);
     if (this.#navigatedAt === began) this.#stopMoving();
@@ -667,7 +736,7 @@ class Room {
       await this.#until(() => this.#calls.length && this.player);
       const [call] = this.#calls;
       const response = await this.#deliver(call);
-      if (call.body.type === "move" && response.rejected === null) this.#confirmed = call.body.number;
+      if (call.body.type === "move" && response.rejected === null) this.#onMoveAccepted(call.body.number);
       const hasLeft = call.body.type === "leave" && [200, 410].includes(response.status);
       // After `continue_alone`, the state may never reach this revision.
       const shown = this.#until(() => !(this.#revision < response.revision) || this.#isOut);

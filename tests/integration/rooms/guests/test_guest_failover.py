@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from failover.rooms import saved_rooms
-from failover.rooms.guests.gateway import MOVES_LOST
+from failover.rooms.guests.gateway import MOVES_LOST, MOVES_MISSING
 from failover.rooms.host.guest_presence import ABSENT_S
 from tests.integration.rooms.support.phones import Parlor
 from tests.support.tiers import long
@@ -166,6 +166,9 @@ async def test_a_guest_learns_through_any_member_that_a_rejoin_has_discarded_its
         await guest.move("say", word="one")
     laptops[0].turn_wifi_on()
     await laptops[0].until(lambda room: room.is_split)
+    guests[0].laptop = laptops[1]
+    assert (await guests[0].post("poll", confirmed=guests[0].number))["announcements"] == [MOVES_MISSING]
+    guests[0].laptop = laptops[0]
     await laptops[0].room.rejoin()
     await trio.sleep(5)
     for guest, expected in zip(guests, ([MOVES_LOST], []), strict=True):
