@@ -15,11 +15,17 @@ USES_PROC = rb"/proc\b|psutil\.|import .*command_supervisor|file_system_name"
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("pattern", [USES_PROC, pytest.param(b"", marks=pytest.mark.long)], ids=["likely", "all"])
-def test_the_portable_tests_pass_with_proc_hidden(require, monkeypatch, pattern):
+@pytest.mark.parametrize(
+    ("folders", "pattern"),
+    [
+        pytest.param(FOLDERS, USES_PROC, id="likely"),
+        *(pytest.param([folder], b"", id=folder, marks=pytest.mark.long) for folder in FOLDERS),
+    ],
+)
+def test_the_portable_tests_pass_with_proc_hidden(require, monkeypatch, folders, pattern):
     require(sys.platform == "linux" and os.geteuid() == 0, "hiding /proc needs root on Linux")
     monkeypatch.setenv("CI", "false")  # as in the macOS job, a test may skip itself if a requirement is missing
-    portable = sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("test_*.py"))
+    portable = sorted(path for folder in folders for path in (ROOT / folder).rglob("test_*.py"))
     files = [path for path in portable if re.search(pattern, path.read_bytes())]
     quick = ("-m", "not long", "--hypothesis-profile=quick", "-p", "no:cacheprovider")
     # mypy's Linux build needs /proc to count the processors.
