@@ -83,6 +83,7 @@ def between(profile, seed):
     return Path(down, up)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["hotspot", "crowded", "mac", "scanning", "intercontinental"])
 def test_the_loss_jitter_and_stalls_of_wifi_do_not_reduce_the_rate(profile):
     path = between(profile, seed=1)

@@ -69,6 +69,7 @@ def pasted(advice):
     return {"imports": "\n".join(re.findall(r"`(.*?)`", advice)), "entries": entries[1]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "entries", "question"),
     [
@@ -105,6 +106,7 @@ def test_a_model_that_is_an_installed_package_is_listed_in_one_round(start):
     assert start(value, **edits)("it.small_bet") == 2
 
 
+@pytest.mark.slow
 def test_the_advice_states_what_a_transient_loses(start):
     assert "it becomes None" in advice_for(start, "Pump()")
     assert "all of it becomes None" in advice_for(start, "{'score': 1, 'pump': Pump()}")

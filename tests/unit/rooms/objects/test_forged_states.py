@@ -159,6 +159,7 @@ def test_nesting_that_python_cannot_hash_or_free_is_refused(name):
         read_untrusted(CATALOG, BOMBS[name]())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SLOW_KEYS)
 def test_hashing_ends_at_the_time_limit(name):
     with pytest.raises(Mismatch, match="takes more than"):
@@ -166,6 +167,7 @@ def test_hashing_ends_at_the_time_limit(name):
     assert sys.getprofile() is None
 
 
+@pytest.mark.slow
 def test_the_time_limit_excuses_only_one_garbage_collection(monkeypatch):
     now = 0.0
     monkeypatch.setattr(deadline, "time", SimpleNamespace(thread_time=lambda: now, perf_counter=lambda: now))
@@ -195,6 +197,7 @@ def test_an_error_message_does_not_print_stored_objects(monkeypatch):
     assert zoo.calls == []
 
 
+@pytest.mark.slow
 def test_mutated_states_load_or_are_refused():
     outcomes = [objects.run(b"\0" + seed.to_bytes(4)) for seed in range(3_000)]
     assert 100 < sum(outcomes) < 2_900

@@ -85,6 +85,7 @@ def test_harmless_code_raises_no_alarm(model, code, recwarn):
     assert not recwarn
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "value"),
     [
@@ -114,6 +115,7 @@ def test_a_module_that_only_a_function_imports_is_watched(model, monkeypatch):
         play(model, "score()")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("item", ["store.KEY", "store.ITEMS['key']", "torch"])
 def test_a_global_that_would_lose_its_identity_warns_with_an_entry_that_keeps_it(model, item):
     model.store.KEY = model.Item()
@@ -230,6 +232,7 @@ def test_many_global_cards_get_one_warning_and_one_entry(model):
     assert play(model, *moves, entries=[pasted(warnings, r"\{.*\}")]).state.bag == [model.GRASS, model.b, model.c]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["hero['hp'] -= 1", "shots.append([hero['image'], 3])", "hero['at'].x = 1"])
 def test_an_image_does_not_hide_a_change_beside_it(model, change):
     model.hero = {"hp": 9, "image": pygame.Surface((1, 1)), "at": pygame.Vector2()}

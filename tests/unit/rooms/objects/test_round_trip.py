@@ -75,6 +75,7 @@ def test_any_graph_comes_back_the_same(atoms, steps, edges, random):
     assert_same_graph(graph, reloaded(graph))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "link",
     [lambda rest: zoo.Plain(next=rest), lambda rest: [rest], lambda rest: ([rest],), lambda rest: {1: rest}],
@@ -86,6 +87,7 @@ def test_a_chain_of_ten_thousand_objects_needs_no_recursion(link):
     assert_same_graph(chain, reloaded(chain))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("container", [set, frozenset, dict.fromkeys])
 def test_a_ring_can_pass_through_sets_and_keys_whose_hashes_need_other_sets(container):
     ring = [zoo.Named(frozenset([zoo.Named(number)])) for number in range(1_000)]

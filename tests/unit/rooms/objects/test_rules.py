@@ -86,7 +86,9 @@ def local(model, *entries):
         ("world.name = chr(0xD800)", "state.name is not valid Unicode"),
         ("world.gold = 1 << 70_000", "state.gold has more than 65,536 bits"),
         ("world.map = bytes(10_000_000)", "state is too large"),
-        ("world.map = [[] for _ in range(500_000)]", "more than 500,000 objects"),
+        pytest.param(
+            "world.map = [[] for _ in range(500_000)]", "more than 500,000 objects", marks=pytest.mark.slow
+        ),
         ("k = Key(1); world.keys = {k, Key(2)}; k.name = 2", "set of Key whose keys have become equal"),
         ("k = Key(1); world.keys = {k}; del k.name", "cannot be loaded.*name"),
         ("world.target = GHOST; GHOST.health = 0", "state.target is the constant model.GHOST.* has changed"),

@@ -157,6 +157,7 @@ def test_a_removed_constant_does_not_become_its_namesake_in_another_module(progr
         program("", other=other).open(saved)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("new_cards", ["A1 B2 C3 N1", "A2 B1 C3 N2", "A2 B3 C1 N3"])
 def test_no_order_or_selection_of_cards_turns_one_into_another(program, new_cards):
     old = program("TABLE = cards('A1 B2 C3')")

@@ -199,6 +199,7 @@ class Table(Driver):
         return write(self.catalog, Constants(self.catalog), state, Numbering()).data
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("column", [0, 2], ids=["plain", "with a transient"])
 def test_every_kind_of_change_reaches_the_views_and_the_next_host(model, game, column):
     for change in CHANGES:
@@ -404,6 +405,7 @@ def test_a_reference_out_of_a_static_part_is_refused_at_the_start(model, game):
         LocalRoom(game, ["Ada"]).send(0, game.run, "world.map.owner = world")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "cause"),
     [
