@@ -48,6 +48,18 @@ const replies = [Response.error(), Response.json({ rejected: arguments[0] })];
 window.fetch = (url, options) => (url.endsWith("call") ? replies.shift() : realFetch(url, options));
 return room.send("say", { word: "one" }).catch((error) => error.message);
 """
+MISS_A_COMPUTER = """
+const realFetch = fetch;
+window.fetch = async (url, options) => {
+  if (url.includes("missing.invalid")) return Response.error();
+  const response = await realFetch(url, options);
+  const body = await response.json();
+  body.state?.members.push("missing.invalid");
+  if (url.endsWith("ping")) body.is_other_copy = !window.hasMoves;
+  if (body.state && !window.hasSplit) body.has_lost_moves = window.hasSplit = true;
+  return Response.json(body, { status: response.status });
+};
+"""
 
 
 @pytest.fixture
@@ -115,6 +127,44 @@ def test_a_call_that_overtakes_the_poll_does_not_hide_a_lost_move(game, browser)
         play(browser, room)
         browser.run(LOSE_A_MOVE)
         until(browser, "room.notice.includes('moves were discarded') && String(events) === 'two'")
+
+
+def test_the_notice_about_discarded_moves_survives_a_reload(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        token = browser.run("return requests.at(-1).token")
+        visit(browser, f"{room.url}#token={token}&former={'a' * 32}-1", "connected")
+        until(browser, "room.notice.includes('moves were discarded')")
+        browser.run("return room.ready().catch(() => {})")  # saves the tab's state
+        browser.reload()
+        until(browser, "room.notice.includes('moves were discarded')")
+
+
+def test_a_notice_about_another_copy_ends_when_it_is_no_longer_true(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        browser.run(MISS_A_COMPUTER)
+        browser.run("return room.send('say', {word: 'one'})")
+        browser.run("window.hasSplit = false; sessionStorage.failOnce = 'poll'")
+        until(browser, "!sessionStorage.failOnce && hasSplit && room.notice.includes('Wait')")
+        browser.run("window.hasMoves = true")
+        until(browser, "room.notice.includes('You are back')")
+        browser.run("window.hasMoves = false")
+        until(browser, "room.notice.includes('Wait')")
+        assert "You are back" not in browser.run("return room.notice")
+        room.poll()
+        room.kick("Ann").result()
+        until(browser, "room.status === 'removed'")
+        assert browser.run("return room.notice") == ""
+
+
+@pytest.mark.parametrize("fragment", ["confirmed=9", "token=other&confirmed=9", "token={token}&former=%"])
+def test_a_page_ignores_a_fragment_that_is_malformed_or_for_another_seat(game, browser, fragment):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        token = browser.run("return requests.at(-1).token")
+        visit(browser, f"{room.url}#{fragment.format(token=token)}", "connected")
+        assert browser.run("return requests.filter((each) => each.confirmed || each.basis === '%')") == []
 
 
 def test_a_retry_that_an_older_member_rejects_as_outdated_may_have_counted(game, browser):

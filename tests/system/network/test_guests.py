@@ -197,7 +197,8 @@ def test_a_phone_stays_in_its_own_copy_of_a_split_game(tmp_path, require, lan):
     call_inside(lan.namespaces[phones], play)
 
 
-def test_a_phone_returns_to_the_copy_that_has_its_move_when_that_laptop_responds_again(tmp_path, require, lan):
+@pytest.mark.parametrize("plays_in_both", [False, True])
+def test_a_phone_keeps_track_of_which_copy_has_its_latest_move(plays_in_both, tmp_path, require, lan):
     require_engines(require, "chromium")
     home, other, phones = range(3)
 
@@ -213,6 +214,18 @@ def test_a_phone_returns_to_the_copy_that_has_its_move_when_that_laptop_responds
         evening.check()
         lan.drop_incoming(other, {home})
 
+    def play_in_other_copy(phone):
+        """The first copy notices that it lacks this tap only if the new page has not reused a call number."""
+        phone.browser.reload()
+        phone.tap("Tap")
+        phone.until_shown("1 taps")
+        phone.browser.until(
+            "no notice", lambda: phone.browser.run("return !document.body.innerText.includes('copy')")
+        )
+        lan.drop_incoming(home, {other})
+        lan.drop_incoming(other, {home, phones})
+        phone.until_shown("lacks your latest moves")
+
     def play():
         with Evening(lan, tmp_path) as evening:
             evening.start(home)
@@ -224,7 +237,10 @@ def test_a_phone_returns_to_the_copy_that_has_its_move_when_that_laptop_responds
             split(evening)
             lan.drop_incoming(home, {other, phones})
             evening.wait_for_move(phone, lan.addresses[other])
-            phone.until_shown("A missing computer may have your latest moves")
+            phone.until_shown("A missing computer may")
+            if plays_in_both:
+                play_in_other_copy(phone)
+                return
             with phone.in_use():
                 lan.drop_incoming(home, {other})
                 evening.check()

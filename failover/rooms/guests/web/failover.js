@@ -23,11 +23,14 @@ const BODY_SIZE_MAX = 65536;
 const KEEPALIVE_MAX = 4096;
 const PENDING_MAX = 256;
 const SEATS_KEPT = 8;
+const BASIS_PATTERN = /^([0-9a-f]{32})?-\d{1,18}$/;
 // A member with failover 0.4.0 sends this reason without `is_other_copy`.
 const OUTDATED = "That was chosen in another copy of the game, so it had no effect.";
 const MOVES_LOST = "The game continued from another copy, so your latest moves were discarded.";
-const MAY_RETURN = "A missing computer may have your latest moves. Wait for it, or make a move to stay in this copy.";
-const HAS_RETURNED = "You are back in the copy of the game that has your moves.";
+const MAY_RETURN =
+  "The game has split, and this copy lacks your latest moves. A missing computer may still have them. " +
+  "Wait for it, or make a move to continue here without them.";
+const HAS_RETURNED = "You are back in the copy of the game that has your latest moves.";
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const hex = (byte) => byte.toString(16).padStart(2, "0");
@@ -216,7 +219,9 @@ class Room {
       refusal = { ...(await this.#follow()), token: this.#token };
       if (!refusal.has_seat_moved) break;
     }
-    this.#change({ status: this.#calls[0]?.body.type === "leave" || this.status === "left" ? "left" : "removed" });
+    const hasLeft = this.#calls[0]?.body.type === "leave" || this.status === "left";
+    this.#forgetFormerCopy();
+    this.#change({ status: hasLeft ? "left" : "removed", notice: this.#fullNotice });
     this.#wakeLock?.then((lock) => lock?.release());
   }
 
@@ -227,8 +232,7 @@ class Room {
     this.#newToken = null;
     this.#revision = null;
     this.#confirmed = 0;
-    this.#formerBasis = null;
-    this.#returnNotice = "";
+    this.#forgetFormerCopy();
     this.#calls = [];
     this.#announcement = null;
     const seat = { player: null, seat: null, view: null, actions: [] };
@@ -256,13 +260,17 @@ class Room {
   /** Continue where the previous page in this tab has stopped. */
   #resume(token, fragment) {
     const tab = load("sessionStorage", "failover.tab", {});
-    const count = (name) => (/^\d{1,15}$/.test(fragment.get(name)) ? Number(fragment.get(name)) : null);
+    const link = fragment.get("token") === token ? fragment : new URLSearchParams();
+    const count = (name) => (/^\d{1,15}$/.test(link.get(name)) ? Number(link.get(name)) : null);
     const own = tab.token === token ? tab : { calls: [] };
     this.#token = token;
     this.#revision = count("revision") ?? own.revision ?? null;
     this.#confirmed = count("confirmed") ?? own.confirmed ?? 0;
     this.#resumedBasis = own.basis ?? null;
-    this.#formerBasis = (fragment.get("token") === token ? fragment.get("former") : own.formerBasis) ?? null;
+    const formerBasis = link.has("token") ? link.get("former") : own.formerBasis;
+    this.#formerBasis = BASIS_PATTERN.test(formerBasis) ? formerBasis : null;
+    // If a number were used in two copies of the game, each would seem to have the other's move.
+    this.#number = count("number") ?? own.number ?? 0;
     if (this.#event === null) this.#event = count("event") ?? own.event ?? null;
     this.#calls = own.calls.map((call) => ({ ...call, isUncertain: "number" in call.body }));
   }
@@ -356,6 +364,7 @@ class Room {
   #saveTab() {
     const calls = this.#calls.map(({ name, body }) => ({ name, body }));
     const tab = { token: this.#token, revision: this.#revision, event: this.#event, confirmed: this.#confirmed, calls };
+    tab.number = this.#number;
     tab.basis = this.#basis;
     tab.formerBasis = this.#formerBasis;
     save("sessionStorage", "failover.tab", this.#isMoving === "navigating" ? {} : tab);
@@ -482,12 +491,17 @@ class Room {
     const isUnchanged = () => origin === this.#origin && basis === this.#formerBasis && !this.#search;
     const current = await ping(origin);
     if (current.status !== 200 || !isUnchanged()) return;
-    if (!missing.length) {
-      this.#formerBasis = null;
-      if (current.is_other_copy) this.#announce(MOVES_LOST);
-    }
+    const wasWaiting = Boolean(this.#returnNotice);
     this.#returnNotice = current.is_other_copy && missing.length ? MAY_RETURN : "";
+    if (this.#returnNotice && !wasWaiting) this.#announcement = null; // it would repeat or contradict the notice
+    if (current.is_other_copy === false && wasWaiting) this.#announce(HAS_RETURNED);
+    const lossShown = current.is_other_copy && !missing.length ? this.#announce(MOVES_LOST) : null;
     this.#refreshNotice();
+    if (!missing.length) {
+      await lossShown; // if the page moves or reloads meanwhile, the next one announces the loss again
+      if (basis === this.#formerBasis) this.#forgetFormerCopy();
+      this.#saveTab();
+    }
     if (!this.#returnNotice) return;
     const replies = await Promise.all(missing.map(ping));
     // A member with an older library does not say which copy it has.
@@ -504,9 +518,13 @@ class Room {
 
   #onMoveAccepted(number) {
     this.#confirmed = number;
+    this.#forgetFormerCopy();
+    this.#refreshNotice();
+  }
+
+  #forgetFormerCopy() {
     this.#formerBasis = null;
     this.#returnNotice = "";
-    this.#refreshNotice();
   }
 
   #onMovesMissing() {
@@ -672,6 +690,7 @@ class Room {
     this.#saveTab();
     const seat = new URLSearchParams({ token: this.#token, revision: this.#revision, event: this.#event });
     seat.set("confirmed", this.#confirmed);
+    seat.set("number", this.#number);
     if (this.#formerBasis) seat.set("former", this.#formerBasis);
     location.replace(`${this.#origin}${location.pathname}#${seat}`);
     await sleep(REQUEST_TIMEOUT_MS);
