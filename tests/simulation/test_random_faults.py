@@ -28,6 +28,8 @@ SEEDS = {
 """The seeds that CI runs. No test depends on which events they contain."""
 BATCH_SIZE = {"core": 300, "stack": 80, "survivor": 100, "forks": 100, "evenings": 200, "streams": 200}
 """The number of consecutive seeds in the long tier, which is enough for every kind of event to occur."""
+BATCH_SECONDS = {"streams": 6.0}
+"""A longer fault phase for the long tier, where the level's default gives too few host migrations."""
 INCONCLUSIVE_SHARE_MAX = {
     "core": 1 / 20,
     "stack": 1 / 10,
@@ -46,11 +48,12 @@ def case(level: str, *values: object, is_long: bool = False):
 
 
 @cache
-def run(level: str, seed: int) -> TrialResult:
+def run(level: str, seed: int, seconds: float | None = None) -> TrialResult:
+    variation = Variation(seconds=seconds)
     try:
-        return LEVELS[level].make(seed, Variation(), None).run()
+        return LEVELS[level].make(seed, variation, None).run()
     except Exception as error:
-        replay = f"python -m tests.simulation --level {level} --seed {seed} --trace"
+        replay = f"python -m tests.simulation --level {level} --seed {seed}{variation.options()} --trace"
         raise AssertionError(f"{error}\nreplay: {replay}") from error
 
 
@@ -63,7 +66,7 @@ def test_invariants_hold_under_faults_and_a_healthy_quorum_recovers_afterward(le
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("level", LEVELS)
 def test_a_large_batch_passes_and_contains_every_kind_of_event(level):
-    results = [run(level, seed) for seed in range(BATCH_SIZE[level])]
+    results = [run(level, seed, BATCH_SECONDS.get(level)) for seed in range(BATCH_SIZE[level])]
     happened = sum((result.happened for result in results), Counter[str]())
     assert [what for what in LEVELS[level].must_occur if not happened[what]] == []
     assert sum(result.tenures for result in results) > 3 * len(results)
