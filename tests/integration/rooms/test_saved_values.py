@@ -1,6 +1,5 @@
 """Every value in a saved room keeps its meaning when the library or the game's types are updated."""
 
-import shutil
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -8,9 +7,10 @@ import pytest
 import trio
 
 from failover import WrongVersion
-from failover.rooms import saved, saved_rooms
+from failover.rooms import saved_rooms
 from failover.rooms.rules.schema import schema_of
 from failover.rooms.session.saved_check import check_saved
+from tests.integration.rooms.support.released import install_save
 from tests.support.paths import RELEASED_DATA
 from tests.unit.api.programs.make_guest_rooms import DELAY_S, TOKEN, TURNS, Attack, Heal, cards_game
 from tests.unit.api.programs.make_loop_rooms import LAP_TICKS, Laps, Runner, Sprinter
@@ -21,12 +21,6 @@ ORDERED = {"_type": "Heal", "points": 9}
 released_rooms = pytest.mark.parametrize(
     "folder", sorted(RELEASED_DATA.glob("guests-*/*")), ids=lambda path: f"{path.parent.name}-{path.name}"
 )
-
-
-def install(folder, game=Cards):
-    path = saved.new_path(game)
-    for suffix in (".db", ".json"):
-        shutil.copyfile(folder / f"room{suffix}", path.with_suffix(suffix))
 
 
 async def resume(wifi, game):
@@ -59,7 +53,7 @@ async def check_whole(wifi, game):
 @released_rooms
 @pytest.mark.parametrize("version", [1, 2])
 async def test_a_released_room_with_a_guest_and_a_lobby_opens_whole(wifi, folder, version):
-    install(folder)
+    install_save(folder, Cards)
     response = await check_whole(wifi, cards_game(version=version))
     assert response["events"] == [ORDERED]
     assert response["state"]["seat"] == 1
@@ -94,7 +88,7 @@ NAMELESS = RELEASED_DATA / "guests-454c94c2" / "snapshot"
 
 
 async def save_with_names(wifi):
-    install(NAMELESS)
+    install_save(NAMELESS, Cards)
     await (await resume(wifi, Cards)).close()
 
 
@@ -121,7 +115,7 @@ async def test_values_are_matched_by_name(wifi, edit, attributes):
 @released_rooms
 @each_edit
 async def test_a_released_room_survives_a_simple_edit(wifi, folder, edit):
-    install(folder)
+    install_save(folder, Cards)
     await check_whole(wifi, cards_game(**edit, version=2))
 
 
@@ -131,7 +125,7 @@ async def test_a_value_with_several_readings_is_refused_until_migrate_resolves_i
         state["hero"] = Armored(health=health, gold=gold)
         state["hand"] = [(Attack, Heal)[index](**fields) for index, fields in state["hand"]]
 
-    install(NAMELESS)
+    install_save(NAMELESS, Cards)
     edits = {"card_type": Attack | Curse | Heal, "hero_type": Armored, "turns_type": float, "version": 2}
     await check_refused(wifi, cards_game(**edits), r"state.hand\[0\] is ambiguous.* Define Cards.migrate")
     table = (await resume(wifi, cards_game(**edits, migrate=migrate))).room.view
@@ -155,7 +149,7 @@ async def test_a_type_that_changes_only_in_a_timer_is_matched_by_name(wifi):
     "folder", sorted(RELEASED_DATA.glob("loop-*/*")), ids=lambda path: f"{path.parent.name}-{path.name}"
 )
 async def test_a_released_room_keeps_its_objects_and_its_stopped_loop(party, folder):
-    install(folder, Laps)
+    install_save(folder, Laps)
     ada = await party.open(Laps, "Ada", saved_rooms(Laps)[0])
     await trio.sleep(5)
     ada.room.poll()

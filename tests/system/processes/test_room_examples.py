@@ -306,8 +306,9 @@ def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(termi
         ),
         pytest.param("454c94c2", "Room code", marks=pytest.mark.long),
         ("a41e69a5", "Room code"),
+        pytest.param("3dde5ab4", "Room code", marks=pytest.mark.long),
     ],
-    ids=["0.2.0", "0.3.0", "0.4.0"],
+    ids=["0.2.0", "0.3.0", "0.4.0", "0.5.0"],
 )
 def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old, late_join):
     game = terminals(TALLY)
@@ -338,10 +339,11 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
 
 
-@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", "a41e69a5"])
+@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", "a41e69a5", "3dde5ab4"])
 def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals, start_old, release):
     readme = subprocess.check_output(["git", "show", f"{release}:README.md"], cwd=ROOT, encoding="utf-8")
-    game = terminals(re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1])
+    samples = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
+    game = terminals(next(each for each in samples if "secret" in each))
     start_old(game, "Ada")
     code = game.expect(0, r"Room code: (\S+)")[1]
     assert find_secret(game, 0).endswith(": Ada")

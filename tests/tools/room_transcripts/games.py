@@ -140,3 +140,38 @@ if hasattr(rooms, "tick"):
             lake.rings[number] = (ctx.time, lake.leader)
 
     GAMES = [PausingLogbook, Regatta]
+
+if hasattr(rooms, "static"):
+
+    class Buoy:
+        moved = 0
+
+        def __init__(self, position):
+            self.position = position
+
+    START = Buoy(0)
+
+    class CourseRegatta(Regatta):
+        state_types = (
+            Boat,
+            Heading,
+            Buoy,
+            {"START": START},
+            rooms.static(Lake, "course"),
+            rooms.stored(Buoy, "moved"),
+        )
+
+        def setup(self, ctx):
+            lake = Lake()
+            lake.course = [Buoy(position) for position in range(1, 20)]
+            lake.target = START
+            return lake
+
+        @move
+        def choose(self, lake, ctx, number: int) -> int:
+            Buoy.moved += 1
+            lake.target = lake.course[number]
+            lake.target.position += Buoy.moved
+            return Buoy.moved
+
+    GAMES.append(CourseRegatta)

@@ -1,4 +1,4 @@
-"""Runs the steps of a transcript with ticks and live values, under release 0.4.0 and under today's library."""
+"""Runs the steps of a transcript with ticks and live values, under release 0.4.0 or any later library."""
 
 from unittest import mock
 
@@ -6,6 +6,7 @@ from failover.rooms.game import RoomRandom
 from failover.rooms.host.referee import Referee
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.objects.catalog import Catalog
+from failover.rooms.protocol import versions
 from failover.rooms.protocol.changes import encode_change, encode_room
 from failover.rooms.protocol.commands import parse_command_untrusted
 from failover.rooms.protocol.play import record_of
@@ -14,6 +15,10 @@ from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import encode
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
+
+
+def encode_for_protocol_4(room):
+    return encode_room(room, versions.FIELDS_VERSION, versions.FIELDS_VERSION)
 
 
 class LoopHost:

@@ -30,7 +30,7 @@ class Commands:
         if not room.people or self.rng.random() < 0.3:
             return None, self.from_host(room)
         sender = self.rng.choice([*(each.name for each in room.people * 4), "Zoe"])
-        if self.protocol == 3 and self.rng.random() < 0.3:
+        if self.protocol >= 3 and self.rng.random() < 0.3:
             return sender, self.from_gateway(room)
         return sender, self.from_player(room)
 
@@ -39,7 +39,7 @@ class Commands:
         name = rng.choice(NAMES)
         if rng.random() < 0.4:
             choices = [["tick"], ["bot", rng.randrange(4), *self.move(room)]]
-            if self.protocol == 3:
+            if self.protocol >= 3:
                 choices += [["absent", rng.randrange(3)], ["enter", name.encode(), name, rng.random() < 0.6]]
             return rng.choice(choices)
         self.members[name] = rng.random() < 0.7
@@ -136,7 +136,16 @@ def protocol_3(game, epoch, commands):
 def protocol_3_with_loop(game, epoch, commands):
     from tests.tools.room_transcripts.loop_host import LoopHost
 
-    host = LoopHost(game, epoch)
+    return run_steps(LoopHost(game, epoch), commands)
+
+
+def protocol_4(game, epoch, commands):
+    from tests.tools.room_transcripts.loop_host import LoopHost, encode_for_protocol_4
+
+    return run_steps(LoopHost(game, epoch, encode_for_protocol_4), commands)
+
+
+def run_steps(host, commands):
     for index in range(1, STEPS):
         name, plain = commands.draw(host.room)
         yield host.run(index, name, encode(plain))
@@ -150,6 +159,8 @@ def main(seeds):
     if hasattr(rooms, "tick"):
         source = LoopCommands
         recorders = {3: protocol_3_with_loop}
+    if hasattr(rooms, "static"):
+        recorders[4] = protocol_4
     for protocol, record in recorders.items():
         for seed in range(seeds):
             game = GAMES[seed % len(GAMES)]

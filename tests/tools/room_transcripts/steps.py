@@ -14,7 +14,7 @@ class Step(NamedTuple):
     reply: str
     """The fingerprint of the reply."""
     result: str
-    """The fingerprint of the snapshot under protocol 1, and of the change's log entries under protocol 3."""
+    """The fingerprint of the snapshot under protocol 1, and of the change's log entries under later ones."""
 
 
 def fingerprint(*chunks):

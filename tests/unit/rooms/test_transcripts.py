@@ -20,7 +20,7 @@ from failover.rooms.rules.schema import schema_of
 from failover.rooms.values.conversion import decode_untrusted, encode
 from tests.support.paths import RELEASED_DATA
 from tests.tools.room_transcripts import games
-from tests.tools.room_transcripts.loop_host import LoopHost
+from tests.tools.room_transcripts.loop_host import LoopHost, encode_for_protocol_4
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 
 
@@ -30,7 +30,7 @@ def transcripts(protocol, *releases):
         lines = (RELEASED_DATA / f"transcripts-{release}.jsonl").read_text("utf-8").splitlines()
         for transcript in map(json.loads, lines):
             if transcript["protocol"] == protocol:
-                cases.append(pytest.param(transcript, id=f"{release}-{transcript['seed']}"))
+                cases.append(pytest.param(transcript, id=f"{release}-{protocol}-{transcript['seed']}"))
     return cases
 
 
@@ -114,6 +114,7 @@ def encode_without_clock_revision(room):
     return encode(plain)
 
 
+@pytest.mark.slow
 def test_every_field_of_0_4_0_gives_the_released_replies_and_log_entries():
     unused = {each.name for each in released.FIELDS if each.release == "0.4.0"}
     empty = RoomState()
@@ -126,3 +127,12 @@ def test_every_field_of_0_4_0_gives_the_released_replies_and_log_entries():
             assert decode_room_untrusted(host.encoded) == replace(host.room, time=0.0)
             unused = {name for name in unused if getattr(host.room, name) == getattr(empty, name)}
     assert not unused
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("transcript", [*transcripts(3, "3dde5ab4"), *transcripts(4, "3dde5ab4")])
+def test_both_protocols_of_0_5_0_give_the_released_replies_and_log_entries(transcript):
+    encoder = {3: encode_room, 4: encode_for_protocol_4}[transcript["protocol"]]
+    host = LoopHost(getattr(games, transcript["game"]), Epoch(bytes(16), transcript["seed"]), encoder)
+    for step, data, context in steps_of(transcript):
+        assert host.run(context.index, step.sender, data) == step, (context, parse_command_untrusted(data))

@@ -111,6 +111,10 @@ def write(folder: Path, timing: failover.Timing) -> None:
 
 def copy_saved_room(game, folder: Path) -> None:
     (saved,) = saved_rooms(game)
+    copy_save(saved, folder)
+
+
+def copy_save(saved, folder: Path) -> None:
     folder.mkdir(parents=True)
     for suffix in (".db", ".json"):
         shutil.copyfile(saved.path.with_suffix(suffix), folder / f"room{suffix}")
