@@ -130,6 +130,7 @@ def simulate(
             dark, and lose connections. Members for which no seat is left become shared screens.
         splits: For a `Game`, whether paused players also call `Room.continue_alone`, and later `Room.rejoin`. The
             run then checks that they can end every pause and split, and that no move is lost without consent.
+            A split may remain if one copy has no place for a player who has joined only the other.
             `Game.continue_after_s` takes effect only in such a run, in which laptops then also lose their Wi-Fi.
         witness: Whether to add a witness to the members (see `failover.open_witness`).
         seeds: The seeds to simulate, one run each.

@@ -85,5 +85,7 @@ class Party:
     """Whether everyone has arrived. The players wait for that, so that the first match includes all of them."""
     has_faults: bool = False
     """Whether faults are being injected now."""
+    must_stay_split: bool = False
+    """Whether the players have found that they do not all fit into one copy of the game."""
     matches: int = 0
     """How many matches have started, as far as the players have seen."""

@@ -103,7 +103,7 @@ class SimulatedPlayer:
         room = self._room
         if room.pause is not None and room.pause.continue_after_s is not None and self._party.has_faults:
             return  # the room ends this pause by itself
-        if room.is_split and self._rng.random() < REJOIN_PROBABILITY:
+        if room.is_split and not self._party.must_stay_split and self._rng.random() < REJOIN_PROBABILITY:
             room.rejoin()
         elif room.is_paused and self._rng.random() < CONTINUE_PROBABILITY:
             room.continue_alone()

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from failover.events import BecomeHost
+from failover.node.recovery.game_search import search_of
 from failover.rooms.player.link import LinkState
 from failover.rooms.session.options import room_settings
 from failover.settings import Settings
@@ -225,6 +226,7 @@ class SplitTrial(RoomTrial):
 
     def _agree(self, healthy: list[Computer]) -> float:
         """Wait until the players have ended every pause and split, and check that they lost no move unasked."""
+        party = self.party
         time = self.simulation.time
         troubled_at = time.now
 
@@ -233,7 +235,12 @@ class SplitTrial(RoomTrial):
 
         def is_settled() -> bool:
             nonlocal troubled_at
-            if not all(map(_is_playing, present())):
+            if not party.must_stay_split and self._lacks_a_place(present()):
+                party.must_stay_split = True
+                self.simulation.trace(
+                    "the game stays split, because one copy has no place for a player of another"
+                )
+            if not all(_is_playing(each, may_be_split=party.must_stay_split) for each in present()):
                 troubled_at = time.now
             return time.now - troubled_at > REUNION_CHECK_S
 
@@ -242,6 +249,19 @@ class SplitTrial(RoomTrial):
         self._check_phones(present)
         self._check_moves(present)
         return took_s
+
+    def _lacks_a_place(self, laptops: list[Laptop]) -> bool:
+        """Return whether a copy has rightly refused a player who joined another one after the split."""
+        game = self.party.scenario.schema.game
+        processes = [each.process for each in laptops if each.process is not None]
+        for process in processes:
+            member = None if process.room is None else process.room._link.member
+            if member is None or (failure := search_of(member).rejoin_failure) is None:
+                continue
+            for copy in (each.machine.room for each in processes):
+                if copy.find(member.id) is None and copy.refuse_player(game) == failure.refusal:
+                    return True
+        return False
 
 
 class _SplitObserver(Observer):
@@ -277,9 +297,9 @@ class _SplitObserver(Observer):
                 self._host_sessions[process] = process.node.server.session
 
 
-def _is_playing(laptop: Laptop) -> bool:
+def _is_playing(laptop: Laptop, *, may_be_split: bool = False) -> bool:
     process = laptop.process
     if process is None or process.room is None:
         return False
     room = process.room
-    return room._link.state is LinkState.ENTERED and not room.is_paused and not room.is_split
+    return room._link.state is LinkState.ENTERED and not room.is_paused and (may_be_split or not room.is_split)
