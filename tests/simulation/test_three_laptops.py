@@ -1,4 +1,4 @@
-"""Three laptops lose their Wi-Fi one after another, and return, in each order. No player is asked anything."""
+"""Three laptops lose their Wi-Fi one after another, and return. Players are asked only if moves are at stake."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from itertools import permutations, product
 
 import pytest
 
-from failover.rooms import MoveRejected, MovesDiscarded, Split
+from failover.rooms import Game, GameContext, MoveRejected, MovesDiscarded, Split, move, tick
 from tests.simulation.support.evenings.evening import Evening
 from tests.simulation.support.evenings.people import NAMES
 from tests.support import readme
@@ -21,6 +21,7 @@ IN_CI = (
     "guess-idle-Cyn,Ada-Cyn,Ada",
     "guess-moving-Cyn,Ben,Ada-Ben,Cyn,Ada",
     "bumpers-idle-Cyn,Ada-Ada,Cyn",
+    "bumpers-moving-Ada,Cyn-Cyn,Ada",  # both hosts are cut off with an uncommitted checkpoint
 )
 
 
@@ -101,3 +102,46 @@ def test_the_game_continues_down_to_one_laptop_and_reunites(game, is_moving, los
             assert [
                 each for each in friend.events if isinstance(each, Split | MovesDiscarded | MoveRejected)
             ] == []
+
+
+class Fuse(Game[dict[str, int]]):
+    """Only a copy in which the fuse burns adds ticks to its log."""
+
+    id = "org.example.fuse"
+    min_players = 1
+    max_players = 3
+    join_in_progress = True
+
+    def setup(self, ctx: GameContext) -> dict[str, int]:
+        return {"length": 0}
+
+    @move
+    def light(self, state: dict[str, int], ctx: GameContext, length: int) -> None:
+        state["length"] = length
+
+    @tick(60)
+    def burn(self, state: dict[str, int], ctx: GameContext, dt: float) -> None:
+        state["length"] = max(state["length"] - 1, 0)
+
+
+def test_a_restarted_laptop_keeps_its_moves_when_it_meets_a_kicked_host_that_continued_alone():
+    """At the index where Ada forked, Cyn's log lists only Cyn and Ben. That does not make Ben the founder."""
+    evening = Evening(Fuse, "kicked host", friends=3, trace=print)
+    with evening.running():
+        ada, ben, cyn = evening.friends
+        gather(evening)
+        evening.set_wifi(ada, is_on=False)
+        ada.call(ada.room.send, Fuse.light, 60)
+        evening.expect(lambda: ben.room.is_owner, 10, "Ben did not become the owner")
+        replies = [ben.call(ben.room.kick, "Ada"), cyn.call(cyn.room.send, Fuse.light, 1)]
+        evening.expect(lambda: all(each.done() for each in replies), 5, "the kick and the move were not confirmed")
+        assert [each.exception() for each in replies] == [None, None]
+        ada.call(ada.room.continue_alone)
+        evening.wait(1)
+        ben.crash(silently=True)
+        cyn.crash(silently=True)
+
+        evening.set_wifi(ada, is_on=True)
+        cyn.open(ada.room.code, "restarts")
+        evening.expect(lambda: cyn.room is not None and cyn.room.is_split, 15, "Cyn was not asked")
+        assert not cyn.is_with(ada)

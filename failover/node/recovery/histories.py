@@ -12,6 +12,7 @@ Only play in the middle range is a loss. Whatever is unknown widens that range, 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from failover.ids import LogEnd, LogIndex, MemberId, immutable
 from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
@@ -104,7 +105,8 @@ class Histories:
             matched = max(matched or log.last_index, core.commit_index)
             confirmable = matched
         else:
-            own = [each for each in (*departures, *self._implied_departure(log, theirs)) if self._holds(log, each)]
+            known = (*departures, *self._implied_departure(log, theirs))
+            own = [each for each in known if each.generation == generation]
             confirmable = last_confirmable(log, core.commit_index, self._me, own)
         given_up = LogIndex(0)
         listed = theirs.given_up if isinstance(theirs, LineageWithLogEnds) else None
@@ -133,7 +135,9 @@ class Histories:
                 continue
             others = at.membership.members - {self._me}
             if len(others) == 1 and child.generation not in self._generations.visited():
-                return [LogEnd(min(others), parent.generation, parent.terms[0].term, parent.index)]
+                end = LogEnd(min(others), parent.generation, parent.terms[0].term, parent.index)
+                # A founder whose log had diverged may have been removed from the local one by that index.
+                return [end] if self._holds(log, end) else []
         return []
 
     def _moves(self, facts: _LogFacts) -> list[LogIndex]:
@@ -152,21 +156,31 @@ class Histories:
 def last_confirmable(log: LogReader, committed: LogIndex, me: MemberId, departures: Sequence[LogEnd]) -> LogIndex:
     """Return the index after which every quorum needed a member that had left without the entries.
 
-    Each of the `departures` must describe a prefix of `log`.
+    The `departures` must be from the generation of `log`.
     """
-    for index in sorted({each.index for each in departures if each.index >= committed}):
+    prefixes = _shared_prefixes(log, departures)
+    for index in sorted({each.index for each in prefixes if each.index >= committed}):
         at = log.membership_at(index)
         if at is None:
             continue
         # A member can return, but only through a membership change. One that left before the latest change may
         # therefore be back. The others cannot return before the entry after `index` is committed.
-        absent = {each.member for each in departures if at.index <= each.index <= index}
+        absent = {each.member for each in prefixes if at.index <= each.index <= index}
         # A leader can leave a joint membership without the outgoing voters, in an entry that this log lacks.
         first = at.membership.leave_joint() if at.membership.is_joint else at.membership
         later = [entry.membership for entry in log.between(index, log.last_index) if entry.membership]
         if not any(_can_commit(each, absent, me) for each in (first, *later)):
             return index
     return log.last_index
+
+
+def _shared_prefixes(log: LogReader, ends: Sequence[LogEnd]) -> list[LogEnd]:
+    """Shorten each of the other logs to the part that it shares with `log`, and omit those where that is unknown.
+
+    The log of a leader that was cut off ends in entries that the next leader has replaced. See `shared_index`.
+    """
+    term_ends = {term: index for index, term in log.last_terms(OWN_TERMS_MAX)}
+    return [replace(each, index=min(each.index, term_ends[each.term])) for each in ends if each.term in term_ends]
 
 
 def _can_commit(membership: Membership, absent: Collection[MemberId], me: MemberId) -> bool:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 import failover
 from failover.node.recovery.histories import _is_up_to_date, common_ancestor, last_confirmable, shared_index
 from failover.state.log_records import Ancestor, TermEnd
@@ -40,3 +42,20 @@ def test_departures_before_the_snapshot_do_not_prove_that_later_entries_are_unco
 
     assert after_departures_at(10) == 10
     assert after_departures_at(5) == 11
+
+
+@pytest.mark.parametrize(
+    ("term", "index", "confirmable"),
+    [
+        pytest.param(1, 11, 12, id="a prefix"),
+        pytest.param(1, 20, 12, id="entries that the next leader replaced"),
+        pytest.param(3, 13, 13, id="one of the entries in doubt"),
+        pytest.param(3, 20, 14, id="all of them"),
+        pytest.param(4, 14, 14, id="a later term, which may follow some of them"),
+    ],
+)
+def test_a_departed_member_can_have_confirmed_only_the_entries_that_its_log_shares(term, index, confirmable):
+    entries = [entry(11, 1), entry(12, 3), entry(13, 3), entry(14, 3)]
+    log = Bench(A, snapshot=meta(10, 1, at=8), log=entries).core.log
+    departures = [failover.LogEnd(B, b"g" * 16, 3, 12), failover.LogEnd(C, b"g" * 16, term, index)]
+    assert last_confirmable(log, 12, A, departures) == confirmable
