@@ -194,6 +194,7 @@ class Evening:
         """Do what the players would: restart the game, repeat a kick, and choose a copy of a split game."""
         for person in list(self._players):
             if person.is_kicked and _was_turned_away(person) and person not in self._outages:
+                person.kill()
                 self._players.remove(person)
             elif person not in self._outages:
                 self._start(person)
@@ -367,4 +368,6 @@ def _has_played(person: Person, since: float) -> bool:
 
 def _was_turned_away(person: Person) -> bool:
     """Return whether the person has tried to return, and has been refused."""
-    return not person.is_running and person.records[-1]["kind"] == "refused"
+    if person.is_running:  # a kick in another copy of the game leaves the person's own copy open
+        return "you were removed" in person.screen.get("prompt", "")
+    return person.records[-1]["kind"] == "refused"
