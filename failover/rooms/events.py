@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from failover import Outage
@@ -190,10 +190,12 @@ class Paused:
     """Why `Game.continue_after_s` does not apply, as in "this computer was asleep or frozen", or ""."""
     problem: str = field(default="", compare=False)
     """The cause of the pause if it is not lost contact, such as a full disk and whose it is, or else ""."""
+    advice: str = field(default="", compare=False)
+    """A sentence on what the player can try after a long wait, or ""."""
 
     def __str__(self) -> str:
         outage = Outage(self.missing, self.is_offline, self.continue_after_s, self.why_no_countdown, self.problem)
-        return str(outage)
+        return str(replace(outage, advice=self.advice))
 
 
 @dataclass(frozen=True)

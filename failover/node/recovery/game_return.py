@@ -73,6 +73,8 @@ class GameReturn:
         self._trust = trust
         self._answered: dict[MemberId, _Answered] = {}
         self._answered_by_older: set[MemberId] = set()
+        self._paused_peers: dict[MemberId, tuple[str, float]] = {}
+        """The name of each member of this generation that has answered without a host, and when it last did."""
         self._obstacle = ""
         self._obstacle_until = -math.inf
         self.is_turned_away = False
@@ -90,6 +92,16 @@ class GameReturn:
         """Whether a peer that has a host is answering, and is believed."""
         believed = (each for each in self._answered.values() if each.is_verified or each.route.is_typed)
         return any(each.lineage.has_host for each in believed)
+
+    @property
+    def paused_newcomer(self) -> str:
+        """The name of a paused peer whose admission this member's log lacks, or ""."""
+        now = self._context.loop.clock()
+        for member, (name, answered_at) in self._paused_peers.items():
+            is_present = self._meetings.is_in_contact(member) or now - answered_at < OBSTACLE_S
+            if is_present and member not in self._engine.view.members:
+                return name
+        return ""
 
     def has_answered(self, member: MemberId) -> bool:
         """Return whether a peer has reported this member's standing."""
@@ -185,6 +197,8 @@ class GameReturn:
         was_split = peer.step is Step.ASK
         is_split = step is Step.ASK
         peer.step = step
+        if step is Step.CONNECT and not peer.lineage.has_host:
+            self._paused_peers[peer.member] = (peer.name, self._context.loop.clock())
         if is_split != was_split:
             self._meetings.forget(peer.member)  # its events about this peer must not contradict these
             index = self._compare(peer).shared.index

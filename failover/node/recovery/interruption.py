@@ -44,8 +44,13 @@ class Outage:
     """How many committed entries that call is known to lose."""
     is_disk_failing: bool = False
     """Whether this computer's own writes fail or hang, even if the game still runs."""
+    advice: str = ""
+    """A sentence that the application adds on what the player can try, or ""."""
 
     def __str__(self) -> str:
+        return f"{self._describe()} {self.advice}".rstrip()
+
+    def _describe(self) -> str:
         if self.problem:
             return f"The game is paused: {self.problem}."
         if self.is_offline:

@@ -19,6 +19,10 @@ from failover.rooms.reply import Reply
 
 PAUSE_POLL_S = 0.25
 ENDING_S = 2.0
+SEARCH_S = 15.0
+"""How long the search for the running game may take before the pause gives advice."""
+TRY_CURRENT_CODE = "If others are still playing, reopen the game on this computer with the code that they see."
+"""A kick revokes the code. If all known members have gone too, only the new code leads to the game."""
 REJOINING = "this computer is joining the other game. If that stalls, check the network on both sides"
 STALE_CHOICE = "The situation has changed, so that choice had no effect."
 
@@ -42,6 +46,8 @@ class Connectivity:
         self._has_chosen_rejoin = False
         """Whether the player has called `rejoin`, until the member has been reopened."""
         self._search: GameSearch
+        self._searched_s = 0.0
+        """How long the search has found nothing. It is counted in steps, which excludes a freeze."""
         self._reported_obstacles: set[str] = set()
         self._is_out_of_sync = False
         """Whether `OutOfSync` has been emitted for the current member."""
@@ -123,10 +129,12 @@ class Connectivity:
         while True:
             await trio.sleep(PAUSE_POLL_S)
             self._report_obstacle()
+            self._searched_s += PAUSE_POLL_S
             status = self.status.with_outage(self._outage())
             may_be_ending = status.is_quorum_lost and _may_be_ending(self.status.outage, status.outage)
             changed_s = changed_s + PAUSE_POLL_S if may_be_ending else 0.0
             if not may_be_ending or changed_s >= ENDING_S:
+                changed_s = 0.0
                 self._set_status(status)
 
     def _outage(self) -> Outage:
@@ -134,8 +142,16 @@ class Connectivity:
             return Outage()
         outage = self._outages.outage
         if self.status.is_quorum_lost and outage.missing and _is_plain_wait(outage):
-            return replace(outage, problem=self._search.answers.obstacle)
+            if obstacle := self._search.answers.obstacle:
+                return replace(outage, problem=obstacle)
+            if self._searched_s >= SEARCH_S:
+                return replace(outage, advice=self._advice())
         return outage
+
+    def _advice(self) -> str:
+        if name := self._search.answers.paused_newcomer:
+            return f"{name} joined after you and is also waiting. Ask {name} who is missing now."
+        return TRY_CURRENT_CODE
 
     def _report_obstacle(self) -> None:
         """Emit an event too, because a copy that is running has no pause in which to show the obstacle."""
@@ -145,6 +161,9 @@ class Connectivity:
             self._notifier.announce(MoveRejected("rejoin", f"You are not in the other game, because {obstacle}."))
 
     def _set_status(self, status: Interruption) -> None:
+        if not _is_searching(status):
+            self._searched_s = 0.0
+            status = replace(status, outage=replace(status.outage, advice=""))
         split_before = self._split_event()
         before = self.status
         self.status = status
@@ -166,7 +185,7 @@ class Connectivity:
         elif outage.continues_in_s is not None:
             paused = Paused(outage.missing, continue_after_s=self._continue_after_s)
         else:
-            paused = Paused(outage.missing, why_no_countdown=outage.why_no_countdown)
+            paused = Paused(outage.missing, why_no_countdown=outage.why_no_countdown, advice=outage.advice)
         if must_repeat or self.paused is None or astuple(paused) != astuple(self.paused):
             self.paused = paused
             self._notifier.announce(paused)
@@ -182,7 +201,12 @@ def _is_plain_wait(outage: Outage) -> bool:
     return not outage.is_offline and outage.continues_in_s is None and not outage.problem
 
 
+def _is_searching(status: Interruption) -> bool:
+    return status.is_quorum_lost and _is_plain_wait(status.outage) and not status.can_rejoin
+
+
 def _may_be_ending(before: Outage, after: Outage) -> bool:
     """A pause that is just ending looks like another kind of wait for a moment, which is not worth a message."""
-    has_changed = not _is_plain_wait(before) or before.why_no_countdown != after.why_no_countdown
+    has_other_text = (before.why_no_countdown, before.advice) != (after.why_no_countdown, after.advice)
+    has_changed = not _is_plain_wait(before) or has_other_text
     return has_changed and _is_plain_wait(after)

@@ -33,6 +33,7 @@ async def print_unread(notifier: Notifier, output: Callable[[str], None]) -> Non
 
 
 def _with_advice(event: RoomEvent) -> str:
-    if isinstance(event, Paused) and not (event.is_offline or event.continue_after_s or event.problem):
-        return f"{event} {ADVICE}"
-    return str(event)
+    if not isinstance(event, Paused):
+        return str(event)
+    is_explained = event.is_offline or event.continue_after_s or event.problem or event.advice
+    return str(event) if is_explained else f"{event} {ADVICE}"

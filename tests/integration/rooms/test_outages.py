@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 import trio
 
@@ -10,6 +12,7 @@ from failover.net.addresses import Address
 from failover.node.bootstrap import archives
 from failover.node.recovery.countdown import Wait
 from failover.rooms import InvalidMove, LocalRoom, MoveRejected, MovesDiscarded, Paused, Split, tick
+from failover.rooms.player.connectivity import TRY_CURRENT_CODE
 from tests.support.world import DELAY_S, virtual_surroundings
 from tests.unit.rooms.support.games import Diary, Journal
 
@@ -55,7 +58,7 @@ async def check_waits(*laptops, because=None):
     for laptop in laptops:
         assert laptop.room.is_paused and laptop.room.pause.continue_after_s is None
         if because is not None:
-            assert str(laptop.room.pause).endswith(f"because {because.value}.")
+            assert str(laptop.room.pause).endswith(f"because {because.value}. {TRY_CURRENT_CODE}")
 
 
 @pytest.mark.parametrize("game", [Impatient, pytest.param(Looping, marks=pytest.mark.slow)])
@@ -93,7 +96,8 @@ async def test_each_side_learns_its_own_reason(party):
     await check_waits(ada)
     assert str(ada.seen(Paused)[-1]) == (
         "The game is paused: waiting for Ben to reconnect. "
-        "Play does not continue by itself, because this computer lost a network connection."
+        "Play does not continue by itself, because this computer lost a network connection. "
+        "If others are still playing, reopen the game on this computer with the code that they see."
     )
 
 
@@ -338,7 +342,7 @@ async def test_a_player_whose_host_is_lost_during_the_return_can_continue_alone(
     await trio.sleep(step * 2 * DELAY_S)
     ben.turn_wifi_off()
     await trio.sleep(20)
-    assert str(ada.room.pause) == str(Paused(("Ben",), why_no_countdown=Wait.STARTED.value))
+    assert str(replace(ada.room.pause, advice="")) == str(Paused(("Ben",), why_no_countdown=Wait.STARTED.value))
     if restarts:
         await ada.crash()
         ada = await party.open(game, "Ada", ben.room.code)

@@ -14,7 +14,7 @@ from failover.net.secrets import KNOWN_KEY, SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.node.bootstrap import archives, startup
 from failover.node.recovery.standings import Standings
-from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, RoomClosed, Split, saved_rooms
+from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, Paused, RoomClosed, Split, saved_rooms
 from failover.rooms.session import departure
 from failover.state.log_records import RemoveMember
 from tests.support.memory_lan import MemoryLanSockets
@@ -284,6 +284,78 @@ async def test_a_late_joiner_can_enter_the_other_game_if_it_has_an_older_library
 
 
 # --- kicks ---
+
+
+class PatientEvening(Evening):
+    continue_after_s = None
+
+
+@pytest.mark.parametrize("game", [Evening, PatientEvening])
+@pytest.mark.parametrize("absence", ["closed", "offline"])
+async def test_a_pause_suggests_the_current_code_if_nothing_else_leads_to_the_game(party, game, absence):
+    ada, ben = await party.match(game, TWO)
+    old_code = ben.room.code
+    await ben.room.send(Diary.write, "Ben")
+    if absence == "closed":
+        await ben.close()
+    else:
+        ben.turn_wifi_off()
+        await ada.until(lambda room: room.is_paused)
+        await ada.room.continue_alone()
+    dev = await party.open(game, "Dev", old_code)
+    await trio.sleep(3)
+    await ada.close()
+    await dev.until(lambda room: room.is_owner)
+    await dev.room.kick("Ada")
+    await trio.sleep(20)
+
+    if absence == "closed":
+        ben = await party.open(game, "Ben", old_code)
+    else:
+        ben.turn_wifi_on()
+    await trio.sleep(5)
+    assert ben.room.is_paused
+    assert not any(each.advice for each in ben.seen(Paused))
+    await trio.sleep(15)
+    assert "the code that they see" in str(ben.seen(Paused)[-1])
+    assert "the code that they see" in ben.room.prompt.text
+    assert ben.room.pause.missing == ("Ada",)
+
+    await ben.close()
+    ben = await party.open(game, "Ben", dev.room.code)
+    await ben.until(lambda room: not room.is_paused and room.phase == "playing")
+    await ben.room.send(Diary.write, "back")
+    assert (ben.room.seat, moves(ben)) == (1, ["Ben", "back"])
+
+
+async def test_a_pause_suggests_no_code_while_the_newer_game_is_connected_but_paused(party):
+    ada, ben = await party.match(PatientEvening, TWO)
+    await ben.close()
+    dev = await party.open(PatientEvening, "Dev", ada.room.code)
+    await trio.sleep(3)
+    await ada.close()
+    eve = await party.open(PatientEvening, "Eve", dev.room.ticket)
+    await trio.sleep(3)
+    eve.turn_wifi_off()
+    await dev.until(lambda room: room.is_paused)
+    ben = await party.open(PatientEvening, "Ben", dev.room.code)
+    await trio.sleep(60)
+    assert [each.advice for each in ben.seen(Paused) if each.advice] == [
+        "Dev joined after you and is also waiting. Ask Dev who is missing now."
+    ]
+    await dev.close()
+    await ben.until(lambda room: "the code that they see" in room.prompt.text)
+
+
+async def test_the_suggestion_is_made_once_and_ends_with_its_pause(party):
+    ada, ben = await party.match(PatientEvening, TWO)
+    for offline_s in (40, 5):
+        ben.turn_wifi_off()
+        await trio.sleep(offline_s)
+        ben.turn_wifi_on()
+        await ada.until(lambda room: not room.is_paused)
+        await trio.sleep(5)
+    assert [bool(each.advice) for each in ada.seen(Paused)] == [False, True, False]
 
 
 @pytest.mark.parametrize("departures", [0, SECRETS_MAX + 1])

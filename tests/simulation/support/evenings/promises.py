@@ -232,5 +232,5 @@ class Promises:
 
 
 def gives_a_reason(pause):
-    """Return whether a pause says more than which players are missing."""
-    return str(pause) != str(Paused(pause.missing))
+    """Return whether a pause says more about its cause than which players are missing."""
+    return str(pause) != str(Paused(pause.missing, advice=pause.advice))
