@@ -13,11 +13,11 @@ SEEDS_MAX = 4
 
 @pytest.fixture
 def play(require, tmp_path):
-    def play(workload, seed, minutes=0, **options):
+    def play(workload, seed, minutes=0, script=Evening, **options):
         folder = tmp_path / f"seed-{seed}"
         folder.mkdir()
         try:
-            return Evening(workload, seed, minutes, folder, **options).run()
+            return script(workload, seed, minutes, folder, **options).run()
         except NoLab as error:
             require(False, f"cannot run the torture test on this computer: {error}")
 
@@ -31,6 +31,31 @@ def test_a_round_with_every_kind_of_fault_causes_no_violations(play, workload):
     found = [each for each in report["found"] if not each.startswith("no reason")]
     assert not found, "\n".join([*found, f"evidence: {report['evidence']}"])
     assert {*FAULTS, "join", "kick", "leave"} <= report["actions"].keys()
+
+
+class LateReturn(Evening):
+    """Two players return after a newcomer has taken over the game and kicked its creator."""
+
+    def _play(self):
+        self._gather()
+        ada, ben, cyn = self._players
+        self._depart("close", ben)
+        self._depart("close", cyn)
+        self._join()
+        self._recover()
+        ada.is_kicked = True
+        self._recover()
+        self._return()
+        self._return()
+        self._recover()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_players_who_know_nobody_return_by_following_the_advice_on_screen(play, workload):
+    report = play(workload, 1, script=LateReturn)
+    assert not report["found"], f"evidence: {report['evidence']}"
+    assert "enter the current code" in report["actions"]
 
 
 @pytest.mark.long  # whether a fault exposes the bug depends on real timing

@@ -196,6 +196,10 @@ class Evening:
             if person.is_kicked and _was_turned_away(person) and person not in self._outages:
                 person.kill()
                 self._players.remove(person)
+            elif self._needs_current_code(person):
+                self._note("enter the current code", person)
+                person.kill()
+                person.start(self._code)
             elif person not in self._outages:
                 self._start(person)
         if time.monotonic() < self._retry_at:
@@ -207,6 +211,13 @@ class Evening:
             self._note("rejoin", person)
             person.type("choose rejoin")
         self._send_kicks()
+
+    def _needs_current_code(self, person: Person) -> bool:
+        """Follow the screen's advice only if nothing else leads to the game, so as not to hide a failed search."""
+        if person.is_kicked or "the code that they see" not in person.screen.get("prompt", ""):
+            return False
+        playing = {each.name for each in self._players if each.screen and not each.screen["prompt"]}
+        return bool(playing) and playing.isdisjoint(person.met) and person.code != self._code
 
     def _is_one_game(self) -> bool:
         present = self._players + self._phones
@@ -250,8 +261,8 @@ class Evening:
         if not person.is_running:
             person.start(person.code or self._code)
 
-    def _depart(self, command: str) -> None:
-        person = self._target_of(command)
+    def _depart(self, command: str, person: Person | None = None) -> None:
+        person = person or self._target_of(command)
         self._note(command, person)
         person.type(command)
         self._wait(lambda: not person.is_running, f"{person.name} to {command}")

@@ -30,6 +30,8 @@ class Person:
         """What the running process last showed."""
         self.code: str | None = None
         """The last code that the person saw while playing."""
+        self.met: set[str] = set()
+        """The names of the players that the person has seen in the game."""
         self.starts = 0
         self.is_kicked = False
         """Whether an owner has tried to kick the person."""
@@ -115,6 +117,7 @@ class Person:
             if record["kind"] == "screen":
                 self.screen = record
                 self.code = record.get("code") or self.code
+                self.met.update(name for name, _ in record["players"])
 
     def _path(self, suffix: str) -> Path:
         return self._folder / f"{self.name}-{self.starts}.{suffix}"
