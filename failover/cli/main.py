@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import click
 
 from failover import __version__, freeze_support
+from failover.node.runtime.portability import stdout_is_classic_console
 
 
 class Entry(NamedTuple):
@@ -132,3 +133,5 @@ def main() -> None:
     # characters instead of failing.
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
+    if stdout_is_classic_console():  # since version 8.5, Click no longer translates colors for it
+        click.get_current_context().color = False

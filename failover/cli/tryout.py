@@ -59,8 +59,9 @@ def try_(
 
     Press `k` to kill the host, and `r` to restart the players that were killed or have exited. After an edit,
     press `e` to restart everyone in the same game, or `n` for a new room. To send a line to a player's standard
-    input, press the player's number, or `a` for all, and type the line. `q` or Ctrl+C quits. If the standard input
-    is not a terminal, each line is one command, such as `k` or `2 ready`.
+    input, press the player's number, or `a` for all, and type the line. Further lines go to the same player, until
+    you press Esc or enter an empty line. `q` or Ctrl+C quits. If the standard input is not a terminal, each line
+    is one command, such as `k` or `2 ready`.
 
     Press `i` for the host's tick rate, the size of the state, and the host's upload to all other players together.
     For a real-time game, that line also appears once for each host.

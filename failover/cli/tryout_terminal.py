@@ -44,6 +44,10 @@ class Terminal:
         self.is_interactive = stdin_is_terminal()
         self.prompts: dict[str, str] = {}
         self._typed = self._shown = ""
+        self._prompt_key = ""
+        """The key whose prompt is open, or "". It stays open, or a second answer would count as key presses."""
+        self._has_sent_line = False
+        """Whether a line has been sent since the prompt opened."""
 
     @contextmanager
     def single_keys(self) -> Iterator[None]:
@@ -77,20 +81,44 @@ class Terminal:
     def commands(self, text: str) -> Iterator[tuple[str, str]]:
         """Yield the commands that this input completes."""
         for character in ESCAPE_SEQUENCE.sub("", text):
-            typed, is_enter = self._typed, character in "\r\n"
-            if character in "\b\x7f\x1b":  # Backspace or Escape
-                self._typed = "" if character == "\x1b" else typed[:-1]
-            elif is_enter and typed:
-                self._typed = ""
-                yield (typed[0], typed[1:].removeprefix(" ")) if typed[0] in self.prompts else (typed.strip(), "")
-            elif self.is_interactive and not typed and character not in self.prompts:
-                yield character, ""
-            elif not is_enter:
+            if character == "\x1b":  # Escape
+                self._close_prompt()
+            elif character in "\b\x7f":  # Backspace
+                self._typed = self._typed[:-1]
+            elif character in "\r\n":
+                yield from self._end_line()
+            elif self._prompt_key or self._typed:
                 self._typed += character
+            elif character in self.prompts:
+                self._prompt_key = character
+            elif self.is_interactive:
+                yield character, ""
+            else:
+                self._typed = character
         self.print()
+
+    def _end_line(self) -> Iterator[tuple[str, str]]:
+        line = self._typed
+        self._typed = ""
+        if not self._prompt_key:
+            if line or self.is_interactive:
+                yield line.strip(), ""
+            return
+        if line or not self._has_sent_line:  # an empty first line answers a game's "Press Enter"
+            yield self._prompt_key, line.removeprefix(" ")
+        self._has_sent_line = True
+        if not line or not self.is_interactive:
+            self._close_prompt()
+
+    def _close_prompt(self) -> None:
+        """Discard the half-typed line, and return to single keys."""
+        self._prompt_key = self._typed = ""
+        self._has_sent_line = False
 
     def print(self, *lines: str) -> None:
         """Print lines above the line that is being typed."""
         erase = f"\r{' ' * len(self._shown)}\r" if self._shown else ""
-        self._shown = self.prompts[self._typed[0]] + self._typed[1:] if self.is_interactive and self._typed else ""
+        self._shown = ""
+        if self.is_interactive and self._prompt_key:
+            self._shown = f"(Esc: back to keys) {self.prompts[self._prompt_key]}{self._typed}"
         click.echo(erase + "".join(f"{line}\n" for line in lines) + self._shown, nl=False)

@@ -6,11 +6,13 @@ import codecs
 import ctypes
 import signal
 import sys
+from contextlib import suppress
 from typing import BinaryIO
 
 if sys.platform == "win32":
     import msvcrt
 
+_ENABLE_VIRTUAL_TERMINAL_PROCESSING = 4
 _UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
@@ -44,9 +46,25 @@ def stdin_is_terminal() -> bool:
     if sys.stdin is None or not sys.stdin.isatty():
         return False
     if sys.platform == "win32" and sys.stdin is sys.__stdin__:
-        handle = ctypes.c_void_p(msvcrt.get_osfhandle(0))
-        return bool(ctypes.windll.kernel32.GetConsoleMode(handle, ctypes.byref(ctypes.c_ulong())))
+        return _console_mode(0) is not None
     return True
+
+
+def stdout_is_classic_console() -> bool:
+    """Return whether the standard output is a Windows console that would print escape sequences literally."""
+    mode = _console_mode(1)
+    return mode is not None and not mode & _ENABLE_VIRTUAL_TERMINAL_PROCESSING
+
+
+def _console_mode(descriptor: int) -> int | None:
+    """Return the mode flags of a Windows console, or None for any other file."""
+    if sys.platform == "win32":
+        with suppress(OSError):  # a program without a console may have no standard streams
+            handle = ctypes.c_void_p(msvcrt.get_osfhandle(descriptor))
+            mode = ctypes.c_ulong()
+            if ctypes.windll.kernel32.GetConsoleMode(handle, ctypes.byref(mode)):
+                return mode.value
+    return None
 
 
 def shutdown_signals() -> list[signal.Signals]:

@@ -163,7 +163,7 @@ def test_single_keys_work_in_a_terminal_with_an_asyncio_game(start):
         game.expect(*(rf"{name} \| .*7 \* 8" for name in ("Ada", "Ben", "Cyn")))
         os.write(keyboard, b"\x1b[3~257\x7f6\r")  # Delete is ignored, and Backspace works
         game.expect(r"Cyn \| \{'Ben': 1\}")
-        os.write(keyboard, b"k")
+        os.write(keyboard, b"\x1bk")
         game.expect(r"Killed \w+, the host", "is now the host")
         os.write(keyboard, b"q")
         assert game.process.wait(DEADLINE_S) == 0
