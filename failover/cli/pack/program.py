@@ -51,6 +51,27 @@ if os.path.exists(os.path.join(sys._MEIPASS, {working_folder.MARKER!r})):
     os.chdir(sys._MEIPASS)
 """
 
+# PyInstaller finds only import statements, but any release of a dependency may start to load its modules by name,
+# as attrs 26.2 did. This script therefore runs twice: before the build, to list the modules that really get
+# loaded, and inside the finished program, to prove that they load there. It is not part of the startup hook,
+# because the imports may depend on PyInstaller's own hooks, which run after ours.
+_IMPORTS_ARGUMENT = "--failover-list-imports"
+_IMPORTS_SCRIPT = """\
+import sys
+
+if sys.argv[1:] == [{argument!r}]:
+    preloaded = set(sys.modules)
+    import {modules}
+
+    for name in sorted(set(sys.modules) - preloaded):
+        spec = getattr(sys.modules[name], "__spec__", None)
+        if spec is not None and spec.has_location:
+            print(spec.name)
+    sys.exit()
+"""
+_LIBRARY_IMPORTS = ("failover", "failover.storage.sqlite", "spake2", "zeroconf")
+"""The library, and what it imports only when a game is saved, joined or searched for."""
+
 _SPEC = """\
 import json
 import re
@@ -61,7 +82,7 @@ from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy
 work = Path(SPECPATH)
 recipe = json.loads((work / "recipe.json").read_bytes())
 analysis = Analysis(
-    [recipe["script"]],
+    [str(work / "failover_imports.py"), recipe["script"]],
     pathex=[str(work), *recipe["paths"]],
     hiddenimports=recipe["modules"] + [each for name in recipe["packages"] for each in collect_submodules(name)],
     datas=[tuple(each) for each in recipe["data"]]
@@ -105,7 +126,7 @@ class Recipe:
     paths: Sequence[Path] = ()
     """Additional folders to import from."""
     modules: Sequence[str] = ()
-    """Modules that the program imports dynamically."""
+    """Modules that the program imports on demand. The build checks that they load."""
     packages: Sequence[str] = ()
     """Packages to include whole, with all their submodules and data files."""
     data: Sequence[tuple[Path, str]] = ()
@@ -170,6 +191,7 @@ def game_recipe(game: str, name: str | None, data: Sequence[Path], changes_folde
         name=name,
         script=script,
         paths=[script.parents[1]] if package else [],
+        modules=["failover.rooms", "failover.hosting", "segno"],
         packages=[package] if package else [],
         data=[_GUEST_FILES, *((path.absolute(), each) for path in data for each in _destinations(path, script))],
         changes_folder=changes_folder if data else bool(changes_folder),
@@ -223,7 +245,16 @@ def build(recipe: Recipe, folder: Path) -> list[str]:
         if folder.exists():
             shutil.rmtree(folder)
         shutil.move(built, folder)
+    _run(
+        [folder.absolute() / _executable_name(recipe), _IMPORTS_ARGUMENT],
+        folder,
+        "the packed program cannot start",
+    )
     return unlicensed
+
+
+def _executable_name(recipe: Recipe) -> str:
+    return f"{recipe.name}.exe" if sys.platform == "win32" else recipe.name
 
 
 def _executables(recipe: Recipe) -> list[dict[str, object]]:
@@ -241,11 +272,14 @@ def _executables(recipe: Recipe) -> list[dict[str, object]]:
 
 
 def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
+    modules = ", ".join([*_LIBRARY_IMPORTS, *recipe.modules, *recipe.requires])
+    script = _IMPORTS_SCRIPT.format(argument=_IMPORTS_ARGUMENT, modules=modules)
+    loaded = _run([sys.executable, "-c", script, _IMPORTS_ARGUMENT], _LIBRARY.parent, "cannot import the library")
     settings = {
         "name": recipe.name,
         "script": recipe.script,
         "paths": [*recipe.paths, _LIBRARY.parent],
-        "modules": recipe.modules,
+        "modules": loaded.split(),
         "packages": recipe.packages,
         "data": recipe.data,
         "metadata": recipe.metadata,
@@ -255,17 +289,24 @@ def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
     }
     (work / "recipe.json").write_text(json.dumps(settings, default=str), encoding="ascii")
     (work / "failover_startup.py").write_text(_STARTUP_HOOK, encoding="ascii")
+    (work / "failover_imports.py").write_text(script, encoding="ascii")
     (work / "program.spec").write_text(_SPEC, encoding="ascii")
     shutil.copy(watchdog.__file__, work / "failover_watchdog.py")
-    done = subprocess.run(
-        [sys.executable, "-m", "PyInstaller", "--log-level=WARN", "program.spec"],
-        cwd=work,
+    _run([sys.executable, "-m", "PyInstaller", "--log-level=WARN", "program.spec"], work, "PyInstaller failed")
+
+
+def _run(command: Sequence[str | Path], folder: Path, problem: str) -> str:
+    """Return a command's standard output. If it fails, raise `PackError` with `problem` and its last lines."""
+    done = subprocess.run(  # noqa: S603 - this is Python itself, or the program that was just built
+        command,
+        cwd=folder,
         stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
+        capture_output=True,
         text=True,
         errors="replace",
         check=False,
     )
     if done.returncode:
-        raise PackError("PyInstaller failed:\n" + "\n".join(done.stdout.splitlines()[-15:]))
+        last_lines = (done.stdout + done.stderr).splitlines()[-15:]
+        raise PackError("\n".join([f"{problem}:", *last_lines]))
+    return done.stdout

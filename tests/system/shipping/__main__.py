@@ -1,7 +1,8 @@
 """Build what a release contains, and use it as a game developer would.
 
 Without options, this tests the engine packages, packed Hexhold, the Windows sidecar under Wine, and installation
-from the wheel, the sdist and a git URL. Other arguments go to pytest, for example `-k godot`.
+from the wheel, the sdist and a git URL. It also packs with the newest dependencies instead of the locked ones.
+Other arguments go to pytest, for example `-k godot`.
 
 Requires Debian on x86-64 with the packages that .ci/run installs. Downloads are cached in build/. They happen here
 and not in the tests, because pytest runs in a private network.

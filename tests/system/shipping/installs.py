@@ -44,6 +44,19 @@ def check_all() -> None:
             _run(programs / "demo-game", *SHOWCASE[1:], cwd=folder)
             _play_as_a_guest(programs / "python", folder / name)
             _play_in_windows(programs / "python", folder / f"{name}-tests")
+        pack_with_newest_dependencies(wheel.as_uri(), folder / "packing")
+
+
+def pack_with_newest_dependencies(url: str, folder: Path) -> None:
+    """Pack and run the sidecar and Hexhold with the versions that a user would get today, not the locked ones."""
+    print("--- pack with the newest dependencies", flush=True)
+    programs = _environment(folder, f"failover[pack,game] @ {url}")
+    _run(programs / "failover", "pack", "sidecar", cwd=folder)
+    _run(programs / "failover", "pack", "game", "demo_game", "--name", "hexhold", cwd=folder)
+    (sidecar,) = folder.glob("dist/sidecar/*/failover")
+    (hexhold,) = folder.glob("dist/hexhold-*/hexhold")
+    _run(sidecar, "sidecar", "--help", cwd=folder)
+    _run(hexhold, *SHOWCASE[1:], cwd=folder)
 
 
 def _play_in_windows(python: Path, folder: Path) -> None:
@@ -90,7 +103,9 @@ def _environment(folder: Path, *requirements: str) -> Path:
 
 
 def _without_checkout() -> dict[str, str]:
-    return {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    """Return the environment without the checkout's source and its lock file, which `.ci/run` exports."""
+    hidden = ("PYTHONPATH", "PIP_CONSTRAINT", "PIP_BUILD_CONSTRAINT")
+    return {name: value for name, value in os.environ.items() if name not in hidden}
 
 
 def _run(*command: str | Path, cwd: Path) -> None:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import runpy
+import subprocess
 import sys
 import tarfile
 import zipfile
@@ -120,11 +122,20 @@ def test_an_installed_package_is_found_from_any_folder(monkeypatch, tmp_path):
 def run_spec(monkeypatch, tmp_path):
     """Return a function that packs as on another platform, and returns the mock that stood in for PyInstaller."""
 
-    def run(platform, *arguments, binaries=(), datas=()):
+    def run(platform, *arguments, binaries=(), datas=(), lists_imports=False, start_error=""):
         mock = MagicMock()
         mock.Analysis.return_value.configure_mock(pure=[], binaries=[*binaries], datas=[*datas])
 
-        def pyinstaller(command, *, cwd, **_):
+        def run_command(command, *, cwd, **options):
+            if command[0] != sys.executable:
+                return MagicMock(returncode=bool(start_error), stdout="", stderr=start_error)
+            if "PyInstaller" in command:
+                return pyinstaller(command, cwd)
+            if lists_imports:
+                return subprocess.run(command, cwd=cwd, check=options.pop("check"), **options)
+            return MagicMock(returncode=0, stdout="")
+
+        def pyinstaller(command, cwd):
             names = {name: getattr(mock, name) for name in ("Analysis", "PYZ", "EXE", "COLLECT")}
             runpy.run_path(str(cwd / command[-1]), {"SPECPATH": cwd, **names})
             (cwd / "dist" / mock.COLLECT.call_args.kwargs["name"] / "_internal").mkdir(parents=True)
@@ -132,14 +143,31 @@ def run_spec(monkeypatch, tmp_path):
 
         monkeypatch.setitem(sys.modules, "PyInstaller.utils.hooks", MagicMock())
         monkeypatch.setattr("failover.cli.pack.find_spec", lambda name: name)
-        monkeypatch.setattr(program, "subprocess", MagicMock(run=pyinstaller))
+        monkeypatch.setattr(program, "subprocess", MagicMock(run=run_command, DEVNULL=subprocess.DEVNULL))
         monkeypatch.setattr(program, "current_platform", lambda: platform)
         monkeypatch.setattr(licenses, "collect", lambda _: ("", []))
         result = pack(*arguments, "--output", tmp_path)
-        assert result.exit_code == 0, result.output
+        assert result.exit_code == bool(start_error), result.output
+        assert start_error in result.output
         return mock
 
     return run
+
+
+@pytest.mark.slow
+def test_a_module_that_a_dependency_imports_by_name_is_packed(run_spec, tmp_path, monkeypatch):
+    (tmp_path / "game.py").touch()
+    (tmp_path / "segno.py").write_text("__import__('loaded_by_name')")
+    (tmp_path / "loaded_by_name.py").touch()
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    mock = run_spec("linux-x64", "game", tmp_path / "game.py", lists_imports=True)
+    assert {"loaded_by_name", "attr.validators"} <= set(mock.Analysis.call_args.kwargs["hiddenimports"])
+
+
+@pytest.mark.parametrize("command", [["sidecar"], ["game", "demo_game"]])
+def test_a_program_that_cannot_import_the_library_fails_the_build(run_spec, tmp_path, command):
+    run_spec("linux-x64", *command, start_error="No module named 'attr.validators'")
+    assert not any(each.is_file() for each in tmp_path.iterdir()), "there must be no archive to hand out"
 
 
 @pytest.mark.parametrize("name", ["Python", "PythonT"])
