@@ -18,10 +18,7 @@ from demo_game.window import start
 from demo_game.window.showcase.window_display import NoWindow
 
 WINDOWS = 3
-"""Default number of players that get a window; the others run headless.
-
-This many player windows fit on the screen next to the showcase's overview window.
-"""
+"""Default number of players that get a window; the others run headless."""
 
 
 @click.command(short_help="Watch a game survive a host that quits, crashes or freezes.")
@@ -40,7 +37,11 @@ This many player windows fit on the screen next to the showcase's overview windo
 @click.option(
     "--rounds", type=click.IntRange(1, 99), help="Maximum number of rounds. Default: 30, or 6 with --record."
 )
-@click.option("--windows", type=click.IntRange(1, 8), default=WINDOWS, help="Number of players that get a window.")
+@click.option(
+    "--windows",
+    type=click.IntRange(1, 8),
+    help=f"Number of players that get a window. Default: {WINDOWS}, or fewer on a small screen.",
+)
 @click.option(
     "--json",
     "json_file",
@@ -71,7 +72,7 @@ def showcase(
     json_file: Path | None,
     headless: bool,
     plain: bool,
-    windows: int,
+    windows: int | None,
     record: Path | None,
     report: Path | None,
     **options: Any,
@@ -86,6 +87,8 @@ def showcase(
     counts = {name: options[name] for name in ("quits", "kills", "freezes")}
     default = 1 if all(count is None for count in counts.values()) else 0
     options |= {name: default for name, count in counts.items() if count is None}
+    options["fits_screen"] = windows is None
+    windows = windows or WINDOWS
     shows_windows = start.has_display() and not headless and not plain
     if record is not None and not shows_windows:
         raise click.UsageError("--record requires a display and cannot be combined with --headless or --plain")
@@ -105,10 +108,15 @@ def showcase(
         click.echo(text)
     elif STOPPED_EARLY in complaints:
         complaints = [STOPPED_EARLY]  # the checks assume a finished run
-    else:
-        click.echo(text if complaints else figures.summary())
+    elif not complaints:
+        click.echo(figures.summary())
     if figures.folder is not None:
         click.echo(f"The players' data folders are in {figures.folder}", err=True)
+    if figures.has_timed_out:
+        remedy = f"--timeout-factor {min(100, 5 * options['timeout_factor'])}"
+        if shows_windows:
+            remedy = f"--headless or {remedy}"
+        complaints = [*complaints, f"this computer may be too busy, so try again with {remedy}"]
     if complaints:
         raise click.ClickException("; ".join(complaints))
 

@@ -68,6 +68,8 @@ class Figures:
     """Descriptions of everything that went wrong. Empty if the run succeeded."""
     pauses: list[str] = field(default_factory=list)
     """For each freeze that paused a two-player game instead of causing a migration, the frozen host's name."""
+    has_timed_out: bool = False
+    """Whether the run ended because a step took too long."""
 
     def summary(self) -> str:
         """Return the results of a run without complaints as a sentence."""

@@ -39,6 +39,10 @@ class ShowcaseFailed(Exception):
     """The showcase cannot continue. The message gives the reason."""
 
 
+class ShowcaseTimedOut(ShowcaseFailed):
+    """A step took too long, although no player has exited."""
+
+
 @dataclass(frozen=True, slots=True)
 class Area:
     """The position and size of a player's window. A restarted player gets the same area again."""
@@ -397,7 +401,7 @@ class Players:
             for name, code in self._died():
                 raise ShowcaseFailed(f"{name} exited with status {code}")
             if time.monotonic() > deadline:
-                raise ShowcaseFailed(or_else)
+                raise ShowcaseTimedOut(or_else)
             time.sleep(0.05)
 
     def pause(self, seconds: float, show: Callable[[], None], kill_now: threading.Event | None = None) -> None:

@@ -21,7 +21,15 @@ from pathlib import Path
 from demo_game.play.host_change_text import NO_REROLL
 from demo_game.showcase.display import Display, TextDisplay
 from demo_game.showcase.figures import Departure, Failover, Figures
-from demo_game.showcase.players import START_S_MAX, STOPPED_EARLY, Area, Players, ShowcaseFailed, Speed
+from demo_game.showcase.players import (
+    START_S_MAX,
+    STOPPED_EARLY,
+    Area,
+    Players,
+    ShowcaseFailed,
+    ShowcaseTimedOut,
+    Speed,
+)
 from demo_game.showcase.reaper import FOLDER_PREFIX, reaping
 from demo_game.showcase.verdict import gap_ms, judge
 from demo_game.table.table import Phase
@@ -72,6 +80,8 @@ class ShowcaseConfig:
     plain: bool = False
     windows: int = 0
     """Number of players that get a window. With 0, the showcase runs as text."""
+    fits_screen: bool = False
+    """Whether fewer players get a window if the screen is too small for `windows`."""
     record: Path | None = None
     """If set, save screenshots to this folder."""
     rounds: int | None = None
@@ -156,6 +166,7 @@ def run(
                 _perform(show, players, display, figures, kill_now or threading.Event())
         except ShowcaseFailed as error:
             figures.complaints.append(str(error))
+            figures.has_timed_out = isinstance(error, ShowcaseTimedOut)
         except KeyboardInterrupt:
             figures.complaints.append(STOPPED_EARLY)
         finally:
@@ -163,7 +174,7 @@ def run(
     _judge(players, figures)
     players.close()
     kills = sum(each.departure is Departure.CRASH for each in figures.failovers)
-    if kills < show.kills:
+    if kills < show.kills and not figures.has_timed_out:
         figures.complaints.append(
             f"a new host took over after only {kills} of the {show.kills} planned host crashes"
         )
@@ -182,6 +193,7 @@ def _perform(
     players.start(display.show)
     if show.windows:
         players.wait_for(lambda: _is_full(players), _REJOIN_S_MAX, "not all players joined in time", display.show)
+        display.log("All players have joined.")
         display.take_screenshot("lobby")
     players.wait_for(players.playing, START_S_MAX, "the game did not start in time", display.show)
     planned = show.departures
@@ -297,6 +309,8 @@ def _judge(players: Players, figures: Figures) -> None:
     players.poll()
     figures.verdict = verdict = judge(players.records)
     figures.replayed = players.replay_agrees()
+    if figures.has_timed_out and verdict.commands == 0:
+        return
     for wrong, problem in (
         (verdict.commands == 0, "no commands were applied"),
         (verdict.lost > 0, f"{verdict.lost} accepted requests were lost"),
@@ -307,4 +321,5 @@ def _judge(players: Players, figures: Figures) -> None:
     ):
         if wrong:
             figures.complaints.append(problem)
-    figures.complaints += [f"{name} exited with status {code}" for name, code in players.failed_exits()]
+    if not figures.has_timed_out:  # a player that is still starting cannot exit cleanly when it is stopped
+        figures.complaints += [f"{name} exited with status {code}" for name, code in players.failed_exits()]

@@ -52,6 +52,8 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         self._page: Page | None = None
         self.kill_now = threading.Event()
         """Set when the user asks to kill the host immediately."""
+        self.is_overlapped = False
+        """Whether the players' windows cover part of this one whenever they open."""
         self.close_requested = False
         """Set by `close_soon`. The window closes when its periodic timer next fires."""
         self.set_visible(True)
@@ -79,8 +81,12 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
         if self.close_requested:
             self.close()
             return
-        self._dirty |= self._next != self._shown or (self._shots is not None and self._shots.wanted())
-        self._shown = self._next
+        latest = self._next
+        # The event log gains a line once the players have joined, and whenever one of them has returned.
+        if self.is_overlapped and latest.story != self._shown.story:
+            self.activate()
+        self._dirty |= latest != self._shown or (self._shots is not None and self._shots.wanted())
+        self._shown = latest
 
     def close_soon(self, _: float = 0.0) -> None:
         """Close the window at the next timer tick. Safe to call from a signal handler."""
@@ -153,6 +159,7 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
     """
     areas, overlap = _window_areas(show)
     overview = _window(areas[-1], show)
+    overview.is_overlapped = overlap
     stop, result = threading.Event(), Future[Figures]()
 
     def display_of(players: Players, figures: Figures) -> Display:
@@ -183,8 +190,6 @@ def run_in_windows(show: ShowcaseConfig) -> Figures:
     close_on_quit(overview.close_soon)
     thread.start()
     pyglet.clock.schedule_interval(poll_timer, POLL_S)
-    if overlap:  # the players' windows open on top of the overview, so raise the overview again
-        pyglet.clock.schedule_once(lambda _: overview.context and overview.activate(), 6.0)
     try:
         pyglet.app.run(FRAME_S)
     finally:
@@ -222,7 +227,8 @@ def _window_areas(show: ShowcaseConfig) -> tuple[list[Area], bool]:
         raise NoWindow(_one_line(error)) from error
     whole = tiles.usable_area(Area(screen.x, screen.y, screen.width, screen.height), sys.platform)
     width_max = SCREENSHOT_WIDTH if show.record is not None else screen.width
-    found = tiles.tiles(whole, show.windows + 1, width_max=width_max)
+    arrange = tiles.fitting_tiles if show.fits_screen else tiles.tiles
+    found = arrange(whole, show.windows + 1, width_max=width_max)
     return found, tiles.overlap(found)
 
 

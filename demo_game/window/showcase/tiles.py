@@ -43,6 +43,16 @@ def tiles(screen: Area, windows: int, *, width_max: int = 10_000) -> list[Area]:
     return [Area(xs[k % columns], ys[k // columns] + TITLE_BAR_HEIGHT, width, height) for k in range(windows)]
 
 
+def fitting_tiles(screen: Area, windows_max: int, *, width_max: int = 10_000) -> list[Area]:
+    """Return the areas for as many windows as fit, but at least two, which may overlap."""
+    columns = screen.width // SIZE_MIN[0]
+    rows = screen.height // SIZE_MIN[1]  # this ignores title bars, so that 1920x1080 still gets four windows
+    if columns * rows < 2:
+        corners = tiles(screen, 4)
+        return [corners[0], corners[-1]]  # opposite corners overlap least
+    return tiles(screen, min(windows_max, columns * rows), width_max=width_max)
+
+
 def overlap(areas: list[Area]) -> bool:
     """Return True if any two areas overlap, ignoring title bars."""
     return any(

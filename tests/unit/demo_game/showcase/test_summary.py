@@ -1,12 +1,16 @@
 """The showcase ends with a sentence for a person, and with JSON for a program."""
 
+import tempfile
+from contextlib import nullcontext
 from importlib import import_module
 
 import pytest
 from click.testing import CliRunner
 
 from demo_game.cli import main
+from demo_game.showcase import showcase
 from demo_game.showcase.figures import Departure, Failover, Figures
+from demo_game.showcase.players import Players
 
 FAILOVERS = [Failover(Departure.QUIT, "Ada", "Ben", 12.3), Failover(Departure.CRASH, "Ben", "Ada", 45.6)]
 
@@ -49,3 +53,17 @@ def test_an_interrupted_run_reports_only_that(output_of):
 
 def test_a_failed_run_claims_no_success(output_of):
     assert "survived" not in output_of(Figures(FAILOVERS, complaints=["a move was lost"]))
+
+
+def test_a_timeout_suggests_a_remedy_instead_of_listing_its_consequences(output_of, monkeypatch, tmp_path):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr(showcase, "reaping", nullcontext)
+    monkeypatch.setattr(showcase, "SECONDS_MAX", -1)
+    monkeypatch.setattr(Players, "start", lambda *_: None)
+    monkeypatch.setattr(Players, "failed_exits", lambda _: [("Dmitri", "-15")])
+    figures = showcase.run(showcase.ShowcaseConfig(plain=True))
+    assert output_of(figures).splitlines() == [
+        f"The players' data folders are in {figures.folder}",
+        "Error: the game did not start in time; this computer may be too busy, "
+        "so try again with --timeout-factor 5",
+    ]

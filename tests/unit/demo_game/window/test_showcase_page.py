@@ -20,7 +20,7 @@ from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Page, Text
 from demo_game.window.drawing.screenshots import png
 from demo_game.window.showcase.overview_page import Overview, PlayerRow, overview_page
-from demo_game.window.showcase.tiles import SIZE_MIN, TITLE_BAR_HEIGHT, overlap, tiles, usable_area
+from demo_game.window.showcase.tiles import SIZE_MIN, TITLE_BAR_HEIGHT, fitting_tiles, overlap, tiles, usable_area
 from demo_game.window.showcase.window_display import NoWindow
 
 SCREENS = (
@@ -54,6 +54,19 @@ def test_windows_do_not_overlap_on_a_large_screen() -> None:
 
 def test_windows_get_the_minimum_size_on_a_screen_that_is_too_small() -> None:
     assert tiles(Area(0, 0, 800, 480), 2) == [Area(0, TITLE_BAR_HEIGHT, *SIZE_MIN)] * 2
+
+
+@pytest.mark.parametrize(
+    ("size", "count"),
+    [((1280, 800), 2), ((1728, 1100), 2), ((1920, 1042), 2), ((1920, 1080), 4), ((3840, 2160), 4)],
+)
+def test_a_small_screen_gets_fewer_windows_so_that_most_of_each_is_visible(size, count) -> None:
+    areas = fitting_tiles(Area(0, 0, *size), 4)
+    assert len(areas) == count
+    for one, other in combinations(areas, 2):
+        covered_width = max(0, one.width - abs(one.x - other.x))
+        covered_height = max(0, one.height - abs(one.y - other.y))
+        assert covered_width * covered_height < 0.4 * one.width * one.height
 
 
 def test_title_bars_stay_below_the_macos_menu_bar() -> None:
