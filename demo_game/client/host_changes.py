@@ -8,6 +8,7 @@ This module does not read a clock: callers pass in the current time.
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from dataclasses import dataclass, replace
 from typing import NamedTuple
@@ -15,7 +16,7 @@ from typing import NamedTuple
 import failover
 from demo_game.play.host_change_text import CAUSE_VERBS, NO_REROLL
 from demo_game.rules import luck
-from demo_game.table.table import Line, LineKind, Phase, Table
+from demo_game.table.table import Line, Phase, Table
 
 MIGRATIONS_MAX = 8
 FAILED_HOST_S = 3.0
@@ -64,6 +65,8 @@ class HostChange:
     game: int
     """The number of the game (`Table.game`) during which the migration happened."""
     new_host: bytes = b""
+    was_away: bool = False
+    """Whether this member was cut off or frozen, so that the durations measure its absence, not the migration."""
 
     @property
     def gap_ms(self) -> float:
@@ -100,7 +103,8 @@ class HostChanges:
         """Whether the player has chosen to wait for the quorum to return."""
         self._awaiting_first_command = False
         """True after a host migration, until the new host's first command is applied."""
-        self._gaps: dict[tuple[int, str], float] = {}
+        self._paused_at = -math.inf
+        """When this member was last known to lack a quorum."""
         self._last = Table()
         self._names: dict[bytes, str] = {}
         """Member names by ID. These are needed for spectators, whose names are not part of the game state."""
@@ -152,6 +156,8 @@ class HostChanges:
 
     def on_event(self, event: failover.Event, table: Table, now: float) -> None:
         """Handle an event from the member, recording any host migration, quorum change or state divergence."""
+        if self.interruption.is_quorum_lost:
+            self._paused_at = now
         self.interruption = self.interruption.after(event)
         match event:
             case failover.HostChanged():
@@ -163,7 +169,7 @@ class HostChanges:
                 self._last_loss = event
                 self.chose_to_wait = False
             case failover.StateDiverged():
-                self.note = f"{self.name_of(event.member, table)} is out of sync since entry {event.index}."
+                self.note = f"{self.name_of(event.member, table)}'s game is out of sync."
             case _:
                 pass
 
@@ -172,6 +178,8 @@ class HostChanges:
         # fallback, because a host that failed quickly may never have been recorded there.
         old = self._last_host or self._last.host
         source = self.name_of(old, self._last) if old else "The host"
+        began_at = now - (event.silence_ms + event.election_ms) / 1_000
+        has_timed_out = old == self.me and event.cause == "silent"
         change = HostChange(
             at=now,
             source=source,
@@ -185,6 +193,7 @@ class HostChanges:
             seal_after=b"",
             game=self._last.game,
             new_host=event.host,
+            was_away=event.host != self.me and (has_timed_out or self._paused_at >= began_at),
         )
         if self._last.position is not None:
             # Remember which attack is next. Its dice are hashed again after the migration, for comparison. By
@@ -211,18 +220,15 @@ class HostChanges:
                 seal_after=_sealed(table, self._draw),
             )
             self.recent[-1] = change
-            for line in reversed(table.lines):
-                if line.kind is LineKind.HOST:
-                    self._gaps[line.time_ms, line.text] = change.gap_ms
-                    break
         self._last = table
 
     def announcement(self, change: HostChange, table: Table) -> Announcement:
         """Return the message that announces a completed host migration."""
         dice = f" {NO_REROLL}" if change.same_dice and table.phase is Phase.PLAY else ""
         role = "the host again" if change.source == change.target else "now the host"
+        duration = "" if change.was_away else f" ({change.gap_ms:.0f} ms)"
         mine = bool(self.me) and change.new_host == self.me
-        message = f"{'You are' if mine else '{} is'} {role} ({change.gap_ms:.0f} ms).{dice}"
+        message = f"{'You are' if mine else '{} is'} {role}{duration}.{dice}"
         names = () if mine else (change.target,)
         if change.source == change.target:
             return Announcement(message, names)
@@ -234,13 +240,12 @@ class HostChanges:
     def format_line(self, line: Line) -> str:
         """Return a chat line for display, with member IDs replaced by names.
 
-        If the line announces a host migration that this member measured, the migration's duration is appended.
+        The remark on the dice is left to the banner, because it would soon fill the chat.
         """
-        gap = self._gaps.get((line.time_ms, line.text))
-        text = line.shown
+        text = line.shown.removesuffix(f" {NO_REROLL}")
         for member, name in self._names.items():
             text = text.replace(member.hex()[:8], name)
-        return text if gap is None else f"{text} {gap:.0f} ms"
+        return text
 
     @property
     def is_pending(self) -> bool:

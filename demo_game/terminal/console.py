@@ -243,10 +243,10 @@ def _status_lines(client: Client) -> list[str]:
 def _pause_lines(client: Client, lost: failover.QuorumLost) -> list[str]:
     status = client.host_changes.interruption
     awaited = awaited_players(lost).format(*lost.missing)
-    lines = [f"  Waiting for {awaited} to reconnect ({lost.reachable} of {lost.voters} voters online)."]
+    lines = [f"  Waiting for {awaited} to reconnect."]
     if status.outage.is_offline:
         lines = [f"  {OFFLINE}"]
-    elif status.outage.why_no_countdown:
+    elif status.outage.why_no_countdown and client.is_caught_up:
         lines.append(f"  Play does not continue by itself, because {status.outage.why_no_countdown}.")
     if not client.is_caught_up:
         lines.append(f"  {WHY_WAIT}")

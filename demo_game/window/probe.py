@@ -138,7 +138,7 @@ def _facts(game: Game, client: Client, pixels: float, now: float) -> dict[str, A
 
 def _move(change: HostChange) -> list[object]:
     seals = [seal.hex() for seal in change.seals]
-    return [change.source, change.target, change.gap_ms, change.cause, *seals, change.at]
+    return [change.source, change.target, change.gap_ms, change.cause, *seals, change.at, change.was_away]
 
 
 def _map(game: Game, pixels: float) -> dict[str, Any]:

@@ -50,15 +50,19 @@ def role_of(member: failover.MemberStatus) -> str:
     return "Standby" if member.kind == "learner" else member.kind.capitalize()
 
 
-def network_problem(status: failover.Status) -> tuple[str, tuple[str, ...]]:
+def network_problem(status: failover.Status, table: Table) -> tuple[str, tuple[str, ...]]:
     """Return a short description of the current network problem, such as "{} is offline".
 
     The result is a format string and the member names for its `{}` placeholders. The format string is "" if there
     is no problem.
     """
     gone = tuple(member.name for member in status.members if not member.is_connected)
+    # After continuing alone, the missing players are no longer members, but they still have their seats.
+    members = {each.member for each in status.members}
+    away = [seat for seat in table.seats if seat.away_ms and seat.standing is Standing.PLAYING]
+    gone += tuple(seat.name for seat in away if seat.member not in members)
     if status.storage_error:
-        return "storage error", ()
+        return "cannot save the game", ()
     if status.host is None:
         return "choosing a host", ()
     return ("{} is offline", gone) if len(gone) == 1 else (f"{len(gone)} are offline" if gone else "", ())

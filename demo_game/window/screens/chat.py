@@ -48,8 +48,8 @@ class ChatBox:
     def _format_line(self, table: Table, kind: LineKind, colour: int, text: str) -> tuple[str, Colour] | None:
         """Return the text and color for a line in the chat box.
 
-        Returns None if the line announces a host migration. The caller formats such a line itself, because it adds
-        the migration's duration.
+        Returns None if the line announces a host migration. The caller formats such a line itself, because it may
+        name a member without a seat.
         """
         if kind is LineKind.HOST:
             return None

@@ -105,6 +105,8 @@ class Network(Card):
             first = f"{move.first_commit_ms:.0f} ms" if move.first_commit_ms is not None else "…"
             seals = f"{move.seal_before.hex()} {move.seal_after.hex()}".strip() or "No game"
             ms = (f"{move.silence_ms:.0f} ms", f"{move.election_ms:.0f} ms", f"{move.gap_ms:.0f} ms", first)
+            if move.was_away:
+                ms = ("Away", "", "", "")
             for x, cell in zip(columns[1:5], ms, strict=True):
                 page.write(cell, box.x + x, y, 15.0, room=110, layer=2)
             colour = GREEN if move.same_dice else QUIET

@@ -107,7 +107,7 @@ class Results(Card):
         moves = [move for move in client.host_changes.recent if move.seal_before and move.game == table.game]
         notes = [f"Result confirmed by all {agreed[2]} computers."] if agreed[1] == agreed[2] > 1 else []
         if moves:
-            gaps = ", ".join(f"{move.gap_ms:.0f} ms" for move in moves)
+            gaps = ", ".join("while you were away" if move.was_away else f"{move.gap_ms:.0f} ms" for move in moves)
             notes.append(f"{'Host migration' if len(moves) == 1 else f'{len(moves)} host migrations'}: {gaps}.")
         foot = box.bottom - 56
         page.write(" ".join(notes), box.x, foot - 20, 14.0, QUIET, room=box.width, layer=2)

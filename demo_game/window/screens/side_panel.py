@@ -109,7 +109,7 @@ class SidePanel:
         """
         if client.status is None or client.config.solo:
             return row.y
-        problem, names = texts.network_problem(client.status)
+        problem, names = texts.network_problem(client.status, client.table)
         if client.host_changes.interruption.is_paused:
             problem, names = "game paused", ()
         elif client.crash_warning and not problem:

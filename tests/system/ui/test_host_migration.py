@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import signal
 import subprocess
 import sys
@@ -55,10 +54,8 @@ def test_game_continues_after_the_host_is_killed_and_the_host_can_rejoin(screen:
         target, gap_ms, cause = moved_from(host, window, killed_at)
         assert target in {other.name for other in left} and cause == "crashed"
         assert gap_ms > 0
-        chat = re.compile(rf"{target} is now the host. No dice were rerolled. \d+ ms")
-        window.see(
-            lambda f, chat=chat: chat.search(" ".join(t[0] for t in f["texts"])), "the migration in the chat"
-        )
+        chat = f"{target} is now the host."
+        window.see(lambda f, chat=chat: chat in [t[0] for t in f["texts"]] or None, "the migration in the chat")
         window.sees_words(f"Network: {host.name} is offline")
     # The killed player cannot move. The others end their own turns, and a bot takes over after 30 seconds.
     mover = turn_of(left) if left[0].table["seat"] in {w.table["place"] for w in left} else None

@@ -138,17 +138,18 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
         # Under heavy load, the host may migrate again before the first new host has committed a command.
         if not moves or not moves[-1][5]:
             return None
-        source, target, gap_ms, cause, *_ = moves[-1]
+        source, target, gap_ms, cause, *_, was_away = moves[-1]
         role = "the host again" if source == target else "now the host"
         subject = "You are" if target == seen_by.name else f"{target} is"
-        words = f"{subject} {role} ({gap_ms:.0f} ms). No dice were rerolled."
+        duration = "" if was_away else f" ({gap_ms:.0f} ms)"
+        words = f"{subject} {role}{duration}. No dice were rerolled."
         if source != target:
             verb = "timed out" if cause == "silent" else cause
             words = f"{'You' if source == seen_by.name else source} {verb}. {words}"
         return moves if words in [text for at, text in facts["banners"] if at > since] else None
 
     moves = seen_by.see(announced, f"the banner for a migration away from {host.name}")
-    assert all(before == after for *_, before, after, _ in moves if after), f"the dice changed: {moves}"
+    assert all(before == after for *_, before, after, _, _ in moves if after), f"the dice changed: {moves}"
     _, target, gap_ms, cause, *_ = moves[0]
     return target, gap_ms, cause
 

@@ -97,7 +97,7 @@ def test_without_a_quorum_moves_are_not_sent_and_a_known_loss_needs_confirmation
     session.client.loss = lambda: loss
     session.client.is_idle = session.client.is_caught_up = False
     session.client.host_changes.on_event(failover.QuorumLost(1, 3, ("Ben", "Cyn")), TABLE, 0.0)
-    assert "Waiting for Ben or Cyn to reconnect (1 of 3 voters online)" in session.type()
+    assert "Waiting for Ben or Cyn to reconnect." in session.type()
     assert "type  alone  to continue" in session.type("end")
     assert "missing 2 confirmed moves" in session.type("alone") and session.calls == []
     session.type("alone anyway")

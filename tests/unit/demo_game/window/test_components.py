@@ -307,11 +307,38 @@ def test_banner_shows_old_host_new_host_duration_and_same_dice() -> None:
         "moved",
         "Björn timed out. Ada is now the host (84 ms). No dice were rerolled.",
     )
-    assert story.format_line(after.lines[-1]) == "Ada is now the host. No dice were rerolled. 84 ms"
+    assert story.format_line(after.lines[-1]) == "Ada is now the host."
     assert choose_banner(story, 10.0 + BANNER_S, after) is None
     [move] = story.recent
     assert move.game == before.game
     assert move.first_commit_ms == pytest.approx(10.0) and move.seal_before == move.seal_after == before.seal
+
+
+@pytest.mark.parametrize(
+    ("me", "was_paused", "shows_duration"),
+    [(2, True, False), (1, False, False), (0, True, True)],
+    ids=["offline player", "frozen host", "new host"],
+)
+def test_a_returning_player_s_absence_is_not_shown_as_the_duration(me, was_paused, shows_duration) -> None:
+    story = HostChanges(member_id(me))
+    table, _ = before_and_after()
+    story.on_table(table, 0.0)
+    if was_paused:
+        story.on_event(failover.QuorumLost(1, 3), table, 2.0)
+        story.on_event(failover.QuorumRegained(), table, 9.9)
+    story.on_event(host_changed(9521), table, 10.0)
+    assert ("9521 ms" in story.announcement(story.recent[-1], table).text) is shows_duration
+    story.on_event(host_changed(84), table, 20.0)
+    assert "84 ms" in story.announcement(story.recent[-1], table).text
+
+
+def test_a_player_is_still_offline_after_the_game_has_continued_alone() -> None:
+    table = table_of(2, 2)
+    status = status_of(table)
+    ada, other = table.seats
+    alone = replace(status, members=tuple(each for each in status.members if each.member == ada.member))
+    table = replace(table, seats=(ada, replace(other, away_ms=1)))
+    assert texts.network_problem(alone, table) == ("{} is offline", (other.name,))
 
 
 def test_banner_refers_to_the_local_player_as_you() -> None:
