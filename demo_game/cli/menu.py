@@ -29,6 +29,7 @@ def menu(**options: Any) -> None:
         cli_table.run_session(options)
         return
     cli_options.log_to(options["log_file"])
+    cli_options.hide_technical_warnings()
     start.show(
         cli_options.window_settings(options),
         start.LaunchOptions(),

@@ -276,6 +276,23 @@ def log_to(path: Path | None) -> None:
         logging.basicConfig(filename=path, encoding="utf-8", level=logging.INFO, format=line)
 
 
+def hide_technical_warnings() -> None:
+    """Keep warnings about the cluster off the terminal until the command ends. A log file still gets them.
+
+    The game reports the same situations in a player's words.
+    """
+    if (terminal := logging.lastResort) is not None:
+        terminal.addFilter(_concerns_player)
+        click.get_current_context().call_on_close(lambda: terminal.removeFilter(_concerns_player))
+
+
+def _concerns_player(record: logging.LogRecord) -> bool:
+    from failover.logs import is_for_players  # noqa: PLC0415 - a top-level import would delay the window
+
+    is_library_warning = record.name.startswith("failover") and record.levelno == logging.WARNING
+    return not is_library_warning or bool(record.exc_info) or is_for_players(record)
+
+
 def window_settings(options: dict[str, Any]) -> DisplayOptions:
     """Build the window settings from the command-line options."""
     given = {"--relay": options["relay"] is not None, "--map-port": options["map_port"]}

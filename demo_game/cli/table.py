@@ -86,6 +86,7 @@ def run_session(
 ) -> None:
     """Run a game session from the command-line options: headless, in a window or in the terminal."""
     cli_options.log_to(options["log_file"])
+    cli_options.hide_technical_warnings()
     replay = options["save_replay"]
     if replay is not None and not replay.absolute().parent.is_dir():
         raise click.UsageError(

@@ -9,6 +9,7 @@ from demo_game.play.network_text import relay_problem
 log = logging.getLogger("demo_game")
 
 _NEEDS_RELAY = "the host must set a relay or turn on port mapping, and host a new game"
+_NO_OPEN_GAME = "No open game on this network has that code. It may be mistyped, or the game may have started."
 _DIAGNOSES = (
     (
         "macOS blocks access",
@@ -17,9 +18,9 @@ _DIAGNOSES = (
     ),
     (
         "no game on this network has this short code",
-        "No game on this network matches that code. Check it and try again. For a game in another home, the host "
-        "must set a relay, and send you the 12-character code or a ticket.",
+        f"{_NO_OPEN_GAME} For a game in another home, the host must set a relay.",
     ),
+    ("no game on this network accepted this code", _NO_OPEN_GAME),
     (
         "no relay is set",
         "That is an internet code, but you have no relay set. Set the host's relay {how}, or ask for a ticket.",

@@ -155,7 +155,7 @@ class JoinClient:
             reason = displayed_reason(answer.reason)
             # A reason that starts in lowercase is a clause. Any other reason is a sentence meant for the player.
             is_clause = not reason or reason[0].islower()
-            raise NotAdmitted(f"the cluster did not admit this member: {reason}" if is_clause else reason)
+            raise NotAdmitted(f"could not join: {reason}" if is_clause else reason)
         return answer
 
     async def _wait_for_decision(
@@ -215,8 +215,8 @@ def _check_timeouts(progress: _JoinProgress, began: float, now: float) -> None:
     """Raise Unreachable if the timeout for admission or for manual approval has expired."""
     if now - progress.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
-            f"the cluster responded, but did not admit this member within {ADMITTED_WITHIN_S:g} s; too few "
-            "members are connected to elect a host; try again when more members are online"
+            f"could not join within {ADMITTED_WITHIN_S:g} s, because the game is paused: too few of its computers "
+            "are connected; try again when more of them are online"
         )
     if now - began > CONFIRMED_WITHIN_S:
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")

@@ -252,9 +252,7 @@ async def _ticket_from_lan(
         )
     if seeker.server_count:
         raise Unreachable(
-            "a different short code is open on this network, so the code that you entered may be mistyped "
-            "or outdated; check for typos, or ask for a new code; if the code is right, its game may be busy, so "
-            "try again"
+            "no game on this network accepted this code; check it for typos and try again, or ask for a new code"
         )
     raise Unreachable(
         "no game on this network has this short code, or the game is too busy to respond; try again, check "

@@ -18,18 +18,18 @@ RESPONDING_S = 2.0
 class Wait(Enum):
     """Why there is no countdown. Each value completes "Play does not continue by itself, because ..."."""
 
-    STARTED = "the game has not run here since it was opened or rejoined"
+    STARTED = "the missing players may have newer moves"
     FROZEN = "this computer was asleep or frozen"
     NETWORK_LOST = "this computer lost a network connection"
     NETWORK_UNKNOWN = "this computer could not check its own network"
     NO_RELAY = "an internet or VPN game needs a working relay for that"
     CHOSEN = "a player at this computer chose to wait"
     DISK = "this computer cannot save the game"
-    SEVERAL_PEERS = "more than two computers were connected"
+    SEVERAL_PEERS = "the others may be playing on without this computer"
     PARTNER_HAS_QUORUM = "the other computer can play on without this one"
     PARTNER_CONTINUED = "the other computer has its own copy of the game"
     PARTNER_RESPONDS = "the other computer still responds"
-    LOSS = "this computer lacks moves that were confirmed"
+    LOSS = "the missing players have moves that this computer lacks"
     REFUSED = "this computer is not ready to host the game"
 
 

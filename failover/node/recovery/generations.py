@@ -97,11 +97,13 @@ class Loss:
         return max(0, self.accepted - self.held, self.own_requests)
 
     def __str__(self) -> str:
+        members = "1 member is" if len(self.left_behind) == 1 else f"{len(self.left_behind)} members are"
         if not self.entries and self.ahead:
-            return f"other members have later commands; {len(self.left_behind)} members are left behind"
+            return f"other members have later commands; {members} left behind"
         if not self.entries:
-            return f"no commands are known to be lost; {len(self.left_behind)} members are left behind"
-        return f"{self.entries} committed commands would be lost; {len(self.left_behind)} members are left behind"
+            return f"no commands are known to be lost; {members} left behind"
+        noun = "command" if self.entries == 1 else "commands"
+        return f"{self.entries} committed {noun} would be lost; {members} left behind"
 
 
 @ki_protected

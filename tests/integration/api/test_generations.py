@@ -232,7 +232,7 @@ async def test_continuing_alone_with_a_known_loss_requires_accept_loss() -> None
         world.air.cut.add(host.address)
         await lost(other)
         assert other.member.loss().entries == 3
-        with pytest.raises(failover.LossNotAccepted, match="3 committed commands would be lost"):
+        with pytest.raises(failover.LossNotAccepted, match="3 committed commands would be lost; 1 member is left"):
             await other.member.continue_alone()
         assert other.member.status().host is None
         await other.member.continue_alone(accept_loss=True)

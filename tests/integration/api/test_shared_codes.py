@@ -86,7 +86,7 @@ async def test_a_code_keeps_its_remaining_uses(world):
     await crash(world, ada)
     await redeem(code)
     await shared(others, None)
-    with pytest.raises(failover.Unreachable, match="no game on this network"):
+    with pytest.raises(failover.Unreachable, match="no game on this network has"):
         await redeem(code)
 
 
@@ -281,7 +281,7 @@ async def test_a_network_change_does_not_renew_the_allowance_of_wrong_guesses(wo
     ada = await world.open(create=True)
     await ada.member.short_code()
     [before] = lan.ends.values()
-    with pytest.raises(failover.Unreachable, match="a different short code"):
+    with pytest.raises(failover.Unreachable, match="accepted this code"):
         await redeem("0000-0000")
     move(world, ada, "10.0.5.5")
     await until(lambda: not before.is_open)

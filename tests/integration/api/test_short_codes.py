@@ -26,7 +26,7 @@ async def test_removing_a_member_closes_the_short_code_along_with_its_invite(lan
         bob = await world.open(ticket=await ada.member.invite())
         code = await ada.member.short_code()
         await ada.member.remove(bob.member.id)
-        with pytest.raises(failover.Unreachable, match="no game on this network"):
+        with pytest.raises(failover.Unreachable, match="no game on this network has"):
             await world.open(ticket=code)
         assert [record.getMessage() for record in caplog.records if "its invite was closed" in record.getMessage()]
         assert not any(end.is_open for end in lan.ends.values())
@@ -41,7 +41,7 @@ async def test_a_short_code_admits_one_member_like_a_ticket(lan):
         assert len(code) == 9 and code[4] == "-"
         bob = await world.open(ticket=code.lower().replace("-", " "))
         assert len(bob.member.status().members) == 2
-        with pytest.raises(failover.Unreachable, match="no game on this network"):
+        with pytest.raises(failover.Unreachable, match="no game on this network has"):
             await world.open(ticket=code)
         await trio.sleep(30)
         assert not any(end.is_open for end in lan.ends.values()), "the socket must close with the code"
@@ -101,7 +101,7 @@ async def test_a_wrong_short_code_raises_a_clear_error(lan):
         ada = await world.open(found=True)
         code = await ada.member.short_code()
         other = ("0" if code[0] != "0" else "1") + code[1:]
-        with trio.fail_after(3), pytest.raises(failover.Unreachable, match="a different short code is open"):
+        with trio.fail_after(3), pytest.raises(failover.Unreachable, match="check it for typos"):
             await world.open(ticket=other)
         with pytest.raises(failover.BadTicket, match="8 letters and digits"):
             await world.open(ticket="K7QF-3MD")

@@ -30,7 +30,7 @@ async def test_the_join_error_explains_that_there_is_no_host(monkeypatch: pytest
         monkeypatch.setattr("failover.node.bootstrap.join_client.ADMITTED_WITHIN_S", 0.3)
         with (
             trio.fail_after(5),
-            pytest.raises(failover.Unreachable, match="too few members are connected to elect a host"),
+            pytest.raises(failover.Unreachable, match="too few of its computers are connected"),
         ):
             async with member(ticket=ticket):
                 pass
