@@ -10,6 +10,7 @@ import threading
 from dataclasses import dataclass, field
 
 from failover.rooms import (
+    FailoverError,
     Game,
     GameContext,
     InvalidMove,
@@ -92,8 +93,14 @@ async def main(name: str, code: str | None = None) -> None:
                 print(event)
             elif room.view:
                 seconds = room.time_left(Quiz.next_question) or 0
-                print(room.view.points, QUESTIONS[room.view.question][0], f"({seconds:.0f} s left)")
+                status = f"({seconds:.0f} s left) Host: {room.host_name or 'none'}"
+                print(room.view.points, QUESTIONS[room.view.question][0], status)
 
 
 if __name__ == "__main__":
-    asyncio.run(main(*sys.argv[1:]))
+    if len(sys.argv) not in (2, 3) or "-" in sys.argv[1]:  # a code in place of the name
+        sys.exit("Usage: python quiz.py NAME [CODE], with no hyphen in NAME")
+    try:
+        asyncio.run(main(*sys.argv[1:]))
+    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
+        sys.exit(str(error) or "Stopped.")

@@ -4,6 +4,7 @@ import sys
 import threading
 
 from failover.rooms import (
+    FailoverError,
     Game,
     GameContext,
     InvalidMove,
@@ -61,9 +62,15 @@ def main(name: str, code: str = "") -> None:
                 elif not isinstance(event, StateChanged):
                     print(event)
                 elif room.view:
+                    print("Host:", room.host_name or "none")
                     print("{} {} {}\n{} {} {}\n{} {} {}\n".format(*room.view))
         print(room.result)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    if len(sys.argv) not in (2, 3) or "-" in sys.argv[1]:  # a code in place of the name
+        sys.exit("Usage: python tic_tac_toe.py NAME [CODE], with no hyphen in NAME")
+    try:
+        main(*sys.argv[1:])
+    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
+        sys.exit(str(error) or "Stopped.")

@@ -1,12 +1,19 @@
-"""The README's three programs."""
+"""The README's two programs, and the two pygame programs of the guides to which it links."""
 
 import re
 import textwrap
 
 from tests.support.paths import ROOT
 
-_TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
-OWN_SERVER, PORTED_LOOP, GUESS = re.findall(r"```python\n(.*?)```", _TEXT, re.DOTALL)
+
+def blocks(page: str) -> list[str]:
+    """Return the Python code blocks of a page, given its path in the repository."""
+    return re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
+
+
+TRIO_SERVER, GUESS = blocks("README.md")
+OWN_SERVER = blocks("docs/low-level/host-events.md")[1]
+PORTED_LOOP = blocks("docs/rooms/porting.md")[0]
 
 
 def guess_with(*attributes: str, before_closing: str = "") -> str:

@@ -1,4 +1,4 @@
-"""Records the README's animation: `python -m tests.tools.animation FILE.gif`.
+"""Records the porting guide's animation: `python -m tests.tools.animation FILE.gif`.
 
 Three real Bumpers windows play on a virtual display, and the host is killed. The frames are captured in real time,
 so run this on an idle computer.

@@ -5,11 +5,12 @@ import sys
 import drawing
 import model
 import pygame
+from prompts import handle_prompt
 from socket_client import Client
 from socket_server import Server
 
-from failover import BecomeHost, HostChanged, StopHost
-from failover.hosting import Hosting, share_hosting
+from failover import BecomeHost, FailoverError, HostChanged, StopHost
+from failover.hosting import share_hosting
 
 GAME_ID = "org.example.bumpers"
 
@@ -24,7 +25,8 @@ def main(name: str, port: str, code: str | None = None) -> None:
             for change in hosting.poll():
                 if isinstance(change, BecomeHost):
                     epoch = change.epoch
-                    world, seats = hosting.load() or (model.World([]), {})
+                    saved = hosting.load()
+                    world, seats = (model.World([]), {}) if saved is None else saved
                     try:
                         server = Server(int(port), world, seats)
                     except OSError as error:  # the port is taken
@@ -39,7 +41,7 @@ def main(name: str, port: str, code: str | None = None) -> None:
                 hosting.save((server.world, server.seats), epoch)
             client.step(keys)
             banner, notice = handle_prompt(hosting, keys, client.banner())
-            status = f"Code {hosting.code}"
+            status = f"Code {hosting.code}    Host: {hosting.host_name[:12] or 'none'}"
             drawing.draw(screen, client.world, client.seat, status=status, banner=banner, notice=notice)
             clock.tick(60)
         client.close()
@@ -47,20 +49,10 @@ def main(name: str, port: str, code: str | None = None) -> None:
             server.close()
 
 
-def handle_prompt(hosting: Hosting, keys: list[int], banner: str) -> tuple[str, str]:
-    """Make the choice whose initial was pressed. Return the banner, and the small notice below the field."""
-    if hosting.is_closed:
-        return "You are no longer in this game.", ""
-    prompt = hosting.prompt
-    if prompt is None:
-        return banner, ""
-    text = prompt.text
-    for choice in prompt.choices:
-        text += f"\n{choice.name[0].upper()}: {choice}"
-        if ord(choice.name[0]) in keys:
-            choice.choose()
-    return (text, "") if prompt.is_urgent else (banner, text)
-
-
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    if len(sys.argv) not in (3, 4) or not sys.argv[2].isdecimal() or "-" in sys.argv[1]:
+        sys.exit("Usage: python socket_hosted.py NAME PORT [CODE], with no hyphen in NAME")
+    try:
+        main(*sys.argv[1:])
+    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
+        sys.exit(str(error) or "Stopped.")

@@ -63,6 +63,8 @@ def banner(room: Room[World]) -> str:
         return "The room is closed."
     if room.prompt and room.prompt.is_urgent:
         return prompt_text(room)
+    if room.phase == "connecting":
+        return "Connecting..."
     if room.phase == "playing":
         return "Paused. Press P to continue." if room.is_clock_stopped else ""
     ready = [player.is_ready for player in room.lineup]
@@ -71,16 +73,16 @@ def banner(room: Room[World]) -> str:
 
 
 def main(name: str, code: str = "") -> None:
-    try:
-        room = join_room(Bumpers, code, name=name) if code else create_room(Bumpers, name=name)
-    except FailoverError as error:
-        sys.exit(f"Cannot enter the room: {error}")
+    room = join_room(Bumpers, code, name=name) if code else create_room(Bumpers, name=name)
     with room:
         print("Room code:", room.code)
         play(room, drawing.open_window(name))
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3):
-        sys.exit(__doc__)
-    main(*sys.argv[1:])
+    if len(sys.argv) not in (2, 3) or "-" in sys.argv[1]:  # a code in place of the name
+        sys.exit("Usage: python window.py NAME [CODE], with no hyphen in NAME")
+    try:
+        main(*sys.argv[1:])
+    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
+        sys.exit(str(error) or "Stopped.")

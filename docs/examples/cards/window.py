@@ -73,7 +73,7 @@ class Window:
     def draw(self) -> None:
         room, view = self.room, self.room.view
         self.screen.fill("darkgreen")
-        self.write(f"Room code: {room.code}", 20, 20)
+        self.write(f"Room code: {room.code}    Host: {room.host_name or 'none'}", 20, 20)
         self.write(self.protection(), 20, 50, "gray")
         for player in room.players:
             details = [f"{view.hand_sizes[player.seat]} cards"] if view else []
@@ -136,10 +136,7 @@ def enter_room(name: str, code: str) -> Room[Seen]:
 
 
 def main(name: str, code: str = "") -> None:
-    try:
-        room = enter_room(name, code)
-    except FailoverError as error:
-        sys.exit(f"Cannot enter the room: {error}")
+    room = enter_room(name, code)
     with room:
         print("Room code:", room.code)
         pygame.init()
@@ -147,4 +144,9 @@ def main(name: str, code: str = "") -> None:
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    if len(sys.argv) not in (2, 3) or "-" in sys.argv[1]:  # a code in place of the name
+        sys.exit("Usage: python window.py NAME [CODE], with no hyphen in NAME")
+    try:
+        main(*sys.argv[1:])
+    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
+        sys.exit(str(error) or "Stopped.")

@@ -135,6 +135,8 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         self.changing.append((code, lambda: f"Room code: {room.code}" if room.code else "Connecting..."))
         self.text(self.message[:120], BOARD_X, 14, GOLD, size=10)
         self.changing.append((self.text("", PANEL_X, 614, GRAY, size=9), lambda: REACH[room.reach]))
+        host = self.text("", PANEL_X + PANEL_WIDTH, 614, GRAY, size=9, anchor="right")
+        self.changing.append((host, lambda: f"Host: {room.host_name[:16] or 'none'}"))
         if match is None:
             board = chess.Board() if room.phase == "lobby" else chess.Board.empty()
             self.build_board(board, is_flipped=False, is_my_turn=False)
@@ -323,10 +325,9 @@ def main() -> None:
     parser.add_argument("code", nargs="?")
     parser.add_argument("--watch", action="store_true", help="enter without taking a seat")
     arguments = parser.parse_args()
-    try:
-        room = enter_room(arguments.name, arguments.code, plays=not arguments.watch)
-    except FailoverError as error:
-        sys.exit(f"Cannot enter the room: {error}")
+    if "-" in arguments.name:  # a code in place of the name
+        sys.exit("Usage: python window.py NAME [CODE], with no hyphen in NAME")
+    room = enter_room(arguments.name, arguments.code, plays=not arguments.watch)
     with room:
         print("Room code:", room.code or "none until the others are back")
         pyglet.options.dpi_scaling = "stretch"  # keeps the coordinates the same on high-DPI screens
@@ -335,4 +336,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
+        sys.exit(str(error) or "Stopped.")

@@ -18,7 +18,7 @@ from websockets.asyncio.client import ClientConnection, connect
 from websockets.asyncio.server import ServerConnection, broadcast, serve
 from websockets.exceptions import WebSocketException
 
-from failover import BecomeHost, Epoch, HostChanged, NotHost, OutcomeUnknown, StopHost
+from failover import BecomeHost, Epoch, FailoverError, HostChanged, NotHost, OutcomeUnknown, StopHost
 from failover.hosting import Hosting, open_hosting
 
 GAME_ID = "org.example.story"
@@ -42,7 +42,8 @@ class Server:
     def __init__(self, hosting: Hosting, epoch: Epoch) -> None:
         self.hosting = hosting
         self.epoch = epoch
-        self.world: World = hosting.load() or World()
+        saved = hosting.load()
+        self.world: World = World() if saved is None else saved
 
     async def handle(self, connection: ServerConnection) -> None:
         with suppress(WebSocketException, NotHost, OutcomeUnknown):  # the client retries on the next host
@@ -142,6 +143,7 @@ async def main(name: str, port: str, code: str | None = None) -> None:
                     if listener:
                         listener.close()
                 elif isinstance(event, HostChanged):
+                    print("The host is", event.name)
                     if client_task:
                         client_task.cancel()
                     client_task = asyncio.create_task(client.keep_connected(f"ws://{hosting.host_address}:{port}"))
@@ -153,5 +155,9 @@ async def main(name: str, port: str, code: str | None = None) -> None:
 
 
 if __name__ == "__main__":
-    with suppress(KeyboardInterrupt):
+    if len(sys.argv) not in (3, 4) or not sys.argv[2].isdecimal() or "-" in sys.argv[1]:
+        sys.exit("Usage: python hosted.py NAME PORT [CODE], with no hyphen in NAME")
+    try:
         asyncio.run(main(*sys.argv[1:]))
+    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
+        sys.exit(str(error) or "Stopped.")

@@ -1,6 +1,7 @@
-"""The README's three programs survive a killed host on any system. The Wine tests run this file."""
+"""The programs of the README and its guides survive a killed host on any system. The Wine tests run this file."""
 
 import json
+import re
 import shutil
 from contextlib import closing
 
@@ -13,8 +14,8 @@ from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
 
-# On Linux, CI plays the same programs in real windows: see test_bumpers.py and test_room_examples.py.
-pytestmark = [pytest.mark.long, pytest.mark.usefixtures("relaxed_timing", "rooms_folder")]
+# On Linux, CI plays the programs of the `long` tests elsewhere: see test_bumpers.py and test_room_examples.py.
+pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 NAMES = ["Ada", "Ben", "Cyn"]
 PROBE = ROOT / "tests/system/processes/programs/probed_bumpers.py"
@@ -46,6 +47,7 @@ def wait_for_motion(games, number):
     wait_for(has_moved, lambda: f"motion: {frame(games, number)}")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("program", [readme.OWN_SERVER, readme.PORTED_LOOP], ids=["server", "loop"])
 def test_bumpers_keeps_its_cars_and_keeps_moving(program, observer, tmp_path, monkeypatch):
     monkeypatch.setenv("SDL_VIDEODRIVER", "dummy")
@@ -63,6 +65,7 @@ def test_bumpers_keeps_its_cars_and_keeps_moving(program, observer, tmp_path, mo
             wait_for_motion(games, survivor)
 
 
+@pytest.mark.long
 def test_the_guessing_game_keeps_its_guesses(observer, tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     script = tmp_path / "game.py"
@@ -73,4 +76,23 @@ def test_the_guessing_game_keeps_its_guesses(observer, tmp_path, monkeypatch):
         games.expect(0, "Higher")
         first, second = kill_host(games, observer)
         games.type(first, "101")
-        games.expect(second, r"'tried': \[0, 101\]")
+        games.expect(second, r"Tried: 0, 101\.")
+
+
+def test_the_trio_server_continues_its_count_on_the_fitter_computer(observer, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+    script = tmp_path / "game.py"
+    script.write_text(readme.TRIO_SERVER, encoding="utf-8")
+    with closing(Terminals(script)) as games:
+        games.start("Ada")
+        code = games.expect(0, r"Code: (\S+)")[1]
+        games.start("Ben", code)
+        games.start("Cyn", code)
+        games.expect(1, "Ada.* host")
+        games.expect(0, "Turn 3")
+        assert kill_host(games, observer) == [1, 2]
+
+        continued = int(games.expect(2, r"Turn (\d+)")[1])
+        games.expect(1, "Cyn.* host")
+        confirmed = max(int(line.split()[1]) for line in games.lines[0] if re.fullmatch(r"Turn \d+", line))
+        assert continued - confirmed in (1, 2), "only the save that was in flight may be committed but not printed"

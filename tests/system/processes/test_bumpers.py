@@ -2,12 +2,15 @@
 
 import json
 import os
+import re
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests.support import readme
+from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
@@ -98,7 +101,18 @@ def test_the_socket_version_keeps_its_cars_when_the_host_is_killed_and_offers_ch
 
 
 @pytest.mark.parametrize("program", [readme.OWN_SERVER, readme.PORTED_LOOP], ids=["server", "loop"])
-def test_a_readme_program_plays_on_when_the_host_of_two_is_killed(start, observer, tmp_path, program):
+def test_a_guide_program_plays_on_when_the_host_of_two_is_killed(start, observer, tmp_path, program):
+    play_through_a_kill(start, observer, tmp_path, program)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("number", [0, 1], ids=["server", "loop"])
+def test_a_readme_program_of_0_5_0_works_with_the_current_example_modules(start, observer, tmp_path, number):
+    page = subprocess.check_output(["git", "show", "e036e98b:README.md"], cwd=ROOT, encoding="utf-8")
+    play_through_a_kill(start, observer, tmp_path, re.findall(r"```python\n(.*?)```", page, re.DOTALL)[number])
+
+
+def play_through_a_kill(start, observer, tmp_path, program):
     script = shutil.copytree(EXAMPLES / "bumpers", tmp_path / "bumpers") / "game.py"
     (port,) = free_ports(1)
     script.write_text(program.replace("5555", str(port)), encoding="utf-8")

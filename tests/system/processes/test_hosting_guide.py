@@ -18,7 +18,7 @@ pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 PAGE = (ROOT / "docs" / "low-level" / "host-events.md").read_text(encoding="utf-8")
 MACHINES_PAGE = (ROOT / "docs" / "low-level" / "built-in-state-machines.md").read_text(encoding="utf-8")
 SAMPLE = re.compile(r"```python\n(.*?)```", re.DOTALL)
-GOLD, STORY_SERVER = SAMPLE.findall(PAGE)
+GOLD, _, STORY_SERVER = SAMPLE.findall(PAGE)
 RECIPE = SAMPLE.findall(MACHINES_PAGE)[-1]
 STORY = ROOT / "docs" / "examples" / "story"
 PROGRAMS = Path(__file__).parent / "programs"

@@ -13,16 +13,13 @@ import pytest
 
 from tests.support import readme
 from tests.support.paths import ROOT
+from tests.support.readme import blocks
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 from tests.system.processes.support.example_runner import Terminals
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 EXAMPLES = ROOT / "docs" / "examples"
-
-
-def blocks(page: str) -> list[str]:
-    return re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
 
 
 @pytest.fixture
@@ -193,7 +190,7 @@ def test_the_guide_prints_what_it_shows(tutorial, program, output, monkeypatch):
 
 def test_the_porting_guide_quotes_the_example():
     """`test_bumpers.py` plays it."""
-    for block, name in zip(blocks("docs/rooms/porting.md"), ("rules", "window"), strict=True):
+    for block, name in zip(blocks("docs/rooms/porting.md")[1:], ("rules", "window"), strict=True):
         source = (EXAMPLES / "bumpers" / f"{name}.py").read_text(encoding="utf-8")
         assert block in source
 

@@ -28,15 +28,15 @@ SAMPLES = {
         "low-level/testing": 3,  # the first two run in simulation/test_simulate.py
         "low-level/unreliable-messages": 1,
     },
-    "system/processes/test_hosting_guide.py": {"low-level/host-events": 2},
+    "system/processes/test_hosting_guide.py": {"low-level/host-events": 3},  # the second: test_bumpers.py
     "system/processes/test_room_examples.py": {
-        "../README": 3,  # the first two run in test_bumpers.py
+        "../README": 2,  # the first runs in portable/test_readme_programs.py
         "rooms/asyncio": 1,
         "rooms/bots": 1,
         "rooms/joining": 1,
         "rooms/lobby-and-events": 2,
         "rooms/own-classes": 2,
-        "rooms/porting": 2,
+        "rooms/porting": 3,  # the first runs in test_bumpers.py
         "rooms/real-time": 2,
         "rooms/saved-games": 1,
         "rooms/testing": 1,
