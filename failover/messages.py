@@ -44,6 +44,7 @@ CORE_KINDS: dict[int, type] = {
     13: messages.ExitCommitment,
     14: messages.ReleaseNotice,
     15: messages.PeerCommitment,
+    16: messages.FitnessHandover,
 }
 """Maps the number that identifies each Raft message type on the wire to the message's class.
 
@@ -443,6 +444,7 @@ ONE_WAY_KINDS: frozenset[type] = frozenset(
         messages.RankingNotice,
         messages.ExitCommitment,
         messages.PeerCommitment,
+        messages.FitnessHandover,
         ShortCodeState,
         DiskFailing,
     }

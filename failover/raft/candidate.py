@@ -188,7 +188,10 @@ class CandidateRole:
         state, membership = self._state, self._state.log.membership
         may_host = membership is not None and state.me in membership.voters_that_may_host
         is_current = message.term == state.term and sender == message.release.leader
-        if not may_host or not is_current or state.leader == state.me or self.election is not None:
+        if not may_host or not is_current or state.leader == state.me:
+            return
+        state.policy.predecessor = None  # this member is the chosen one, even if it wins only a later round
+        if self.election is not None:
             return
         state.promise.void(message.release.term)
         # Ignore the message if this member cannot campaign yet. The leader will retransmit it.

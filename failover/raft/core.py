@@ -40,6 +40,7 @@ from failover.raft.messages import (
     CommitNotice,
     Entry,
     ExitCommitment,
+    FitnessHandover,
     HandOver,
     Heartbeat,
     HeartbeatResponse,
@@ -187,6 +188,7 @@ class Core:
             state.crashed_term,
             state.promise.released_term,
             state.survivor.exited if state.survivor is not None else frozenset(),
+            state.policy.fitness.handover,
         )
 
     def status(self, now: float) -> CoreStatus:
@@ -216,7 +218,7 @@ class Core:
 
     # --- messages and time ---
 
-    def receive(self, sender: MemberId, message: Message, now: float) -> None:
+    def receive(self, sender: MemberId, message: Message, now: float) -> None:  # noqa: PLR0912  # a case per kind
         """Handle a message whose sender is authenticated and whose fields are within their bounds.
 
         `now` must have been read after the message arrived, because a promise not to vote counts from it.
@@ -242,6 +244,8 @@ class Core:
                 self._on_vote_response(stage, sender, message, now)
             case HandOver():
                 self._candidate_role.on_hand_over(sender, message, now)
+            case FitnessHandover():  # the successor's first messages may have overtaken it
+                self._state.policy.fitness.handover = message
             case ReleaseNotice():
                 self._on_release(message, now)
             case _:
@@ -361,6 +365,11 @@ class Core:
         """
         self._check_lease(now)
         return self._leader_role is not None and self._leader_role.begin_transfer(target, now)
+
+    def nominate(self, member: MemberId | None) -> None:
+        """Have this leader give `member` a vote once it is healthy, so that it can host. None cancels that."""
+        if self._leader_role is not None:
+            self._leader_role.policy.nominee = member
 
     def resign(self, now: float, campaign_after_s: float = 0.0, reason: StopReason = StopReason.CLOSED) -> None:
         """Step down as leader now, without naming a successor.
@@ -672,6 +681,7 @@ class Core:
         assert message.term > state.term or self._leader_role is None, "two leaders in one term"
         if message.term > state.term or self._candidate_role.election is not None or state.leader != sender:
             self._become_follower(message.term, sender, now)
+            state.policy.predecessor = sender
             state.policy.promise_length.on_leader_known(now)
         state.leader_heard_at = now
         self._candidate_role.on_leader_known()

@@ -17,6 +17,14 @@ A leadership transfer (Raft dissertation, §3.10) has three phases:
                receives the last entries. There is no way back, so a slow target can be replaced by any voter that
                has the whole log.
     released   The voters are freed from their promises not to vote, and the target has been asked to campaign.
+
+In a busy game, the fittest voter often loses the election because it lacks the latest entry. The winner then
+*yields*: it sends that voter the missing entries, and transfers leadership without having hosted. If the voter is
+not ready within a few round trips, the winner hosts after all. It commits nothing meanwhile, for two reasons:
+
+- A member reports a new host when it applies an entry from that host's term, so the game sees one migration.
+- The uncommitted no-op shows the next winner that a leader has already come and gone. That winner does not yield,
+  so a fitter voter that cannot win an election does not keep the game without a host.
 """
 
 from __future__ import annotations
@@ -32,13 +40,14 @@ from failover.raft.messages import (
     AppendResponse,
     Entry,
     ExitCommitment,
+    FitnessHandover,
     HandOver,
     Heartbeat,
     HeartbeatResponse,
     RankingNotice,
     Release,
 )
-from failover.raft.policy.leader_policy import LeaderPolicy
+from failover.raft.policy.leader_policy import SUCCESSOR_ROUND_TRIPS, SUCCESSOR_WAIT_S, LeaderPolicy
 from failover.raft.progress import Progress
 from failover.raft.reads import PendingReads
 from failover.raft.replication import Replication
@@ -69,6 +78,7 @@ class Transfer:
     expires_at: float
     to_any: bool
     """Whether the leader is free to switch to a different voter as the target of this transfer."""
+    is_for_fitness: bool = False
     stopped: bool = False
     released: bool = False
     release_at: float = math.inf
@@ -77,6 +87,7 @@ class Transfer:
     After this time, the leader may ask the target to campaign even if the old server function is still running.
     """
     to_any_at: float = math.inf
+    """When the stopped host gives up waiting for the target, or inf once it has."""
     retransmit_at: float = math.inf
 
 
@@ -95,6 +106,11 @@ class LeaderRole:
         self.has_hosted = False
         self._is_witness = state.is_witness
         self._next_round = now
+        self._yield_until = math.inf
+        """When this leader stops waiting for a fitter voter, or inf if it is not waiting for one."""
+        has_predecessor_committed = state.log.term_at(state.commit_index) == state.log.last_term
+        if has_predecessor_committed and not self.is_changing_membership and self.policy.fitter_voters(now):
+            self.replication.is_commit_held = True
         self._noop_index = self._append(b"", None).index
         """The index of the no-op entry that this leader appended when it was elected.
 
@@ -171,7 +187,7 @@ class LeaderRole:
     def deadline(self, now: float) -> float:
         """Return the next time at which `tick` or `flush` has work to do."""
         transfer, sends_heartbeats = self.transfer, not self.has_released
-        due = min(self.expires_at(now), self.replication.notice_at)
+        due = min(self.expires_at(now), self.replication.notice_at, self._yield_until)
         # This is a hot loop, and `<` is three times as fast as `min`.
         for each in self.replication.progress.values():
             if each.retransmit_at < due:  # noqa: PLR1730
@@ -216,6 +232,8 @@ class LeaderRole:
         if self.membership.is_joint and state.log.membership_index <= state.commit_index:
             self._leave_joint()
         self._follow_advice(now)
+        if self.replication.is_commit_held and not self.has_released:
+            self._consider_yielding(now)
         if self._is_caretaker:
             self._consider_transfer(now)
         if self.transfer is not None and not self._advance_transfer(self.transfer, now):
@@ -246,7 +264,7 @@ class LeaderRole:
         if advice.voters and self.change_membership(advice.voters, members - advice.voters, b"", now) is None:
             self.policy.retry_soon(now)
         if advice.successor is not None:
-            self.begin_transfer(advice.successor, now)
+            self.begin_transfer(advice.successor, now, is_for_fitness=True)
 
     # --- heartbeats ---
 
@@ -313,9 +331,11 @@ class LeaderRole:
     def _promise_s(self, member: MemberId, progress: Progress, now: float) -> float:
         if self._may_dismiss(member, progress):
             return 0.0
-        state, round_trip = self._state, progress.heartbeat_round_trip
-        round_trip_s = round_trip.smoothed_s if round_trip.is_measured else state.election_round_trip_s
-        return state.policy.promise_length.seconds(round_trip_s, now)
+        return self._state.policy.promise_length.seconds(self._round_trip_s(progress), now)
+
+    def _round_trip_s(self, progress: Progress) -> float:
+        round_trip = progress.heartbeat_round_trip
+        return round_trip.smoothed_s if round_trip.is_measured else self._state.election_round_trip_s
 
     def _may_dismiss(self, member: MemberId, progress: Progress) -> bool:
         """Return whether `member` wants to close, and its vote is no longer needed.
@@ -421,7 +441,7 @@ class LeaderRole:
 
     # --- leadership transfer ---
 
-    def begin_transfer(self, target: MemberId | None, now: float) -> bool:
+    def begin_transfer(self, target: MemberId | None, now: float, *, is_for_fitness: bool = False) -> bool:
         """Begin a leadership transfer to `target`, or to the best-suited voter if `target` is None.
 
         Returns False if no such member can take over.
@@ -432,8 +452,37 @@ class LeaderRole:
         chosen = self.policy.best(successors, now) if target is None else target
         if chosen is None or chosen not in successors:
             return False
-        self.transfer = Transfer(chosen, now + self._state.timing.hand_over_s, to_any=target is None)
+        expires_at = now + self._state.timing.hand_over_s
+        self.transfer = Transfer(chosen, expires_at, to_any=target is None, is_for_fitness=is_for_fitness)
         return True
+
+    def _consider_yielding(self, now: float) -> None:
+        """Yield to a fitter voter, keep waiting for one, or go on to become the host."""
+        fitter = self.policy.fitter_voters(now) if self.transfer is None else {}
+        ready = [voter for voter in fitter if self._can_take_over(voter)]
+        target = max(ready, key=lambda voter: fitter[voter], default=None)
+        awaited = [voter for voter in fitter if target is None or fitter[voter] > fitter[target]]
+        if awaited:
+            self._yield_until = self.policy.elected_at + max(self._wait_s(voter, now) for voter in awaited)
+            if now < self._yield_until:
+                return
+        self._yield_until = math.inf
+        if target is None:
+            self.replication.is_commit_held = False
+            self.replication.advance_commit(now)
+        else:
+            self.transfer = Transfer(target, now, to_any=False)
+            self._stop_for_transfer(self.transfer, now)
+
+    def _can_take_over(self, voter: MemberId) -> bool:
+        progress = self.replication.progress[voter]
+        has_reported = progress.hint is not None
+        return has_reported and not progress.has_backlog and self._has_whole_log(voter)
+
+    def _wait_s(self, successor: MemberId, now: float) -> float:
+        """Return how long the game may stay without a host for the sake of a fitter successor."""
+        round_trip_s = self._round_trip_s(self.replication.progress[successor])
+        return min(SUCCESSOR_WAIT_S + SUCCESSOR_ROUND_TRIPS * round_trip_s, self.promise_s(now))
 
     def _consider_transfer(self, now: float) -> None:
         """Begin a leadership transfer if this leader cannot host, or if its disk is stalled."""
@@ -465,7 +514,7 @@ class LeaderRole:
             self.transfer = None
             # A witness stays leader, so that it can try another target.
             return not transfer.stopped or self._is_witness
-        if not transfer.stopped:
+        if not transfer.stopped and self._may_stop_for(transfer, now):
             self._stop_for_transfer(transfer, now)
         if transfer.stopped and not transfer.released:
             self._release_for_transfer(transfer, now)
@@ -475,17 +524,32 @@ class LeaderRole:
             transfer.retransmit_at = now + round_trip.timeout_s(state.timing.repeat_min_s)
         return True
 
+    def _may_stop_for(self, transfer: Transfer, now: float) -> bool:
+        substitutes = self.policy.successors(now) if transfer.to_any else []
+        last_index = self._state.log.last_index
+        progress = self.replication.progress
+        is_caught_up = any(progress[each].is_caught_up(last_index) for each in (transfer.target, *substitutes))
+        return is_caught_up and self.has_committed_in_term and not self.is_changing_membership
+
     def _stop_for_transfer(self, transfer: Transfer, now: float) -> None:
         state = self._state
-        is_caught_up = self.replication.progress[transfer.target].is_caught_up(state.log.last_index)
-        if self.is_changing_membership or not self.has_committed_in_term or not is_caught_up:
-            return
         transfer.stopped = True
         transfer.expires_at = max(now, state.promise.reserved_until) + state.timing.hand_over_s
-        transfer.to_any_at = now + self.promise_s(now)
+        wait_s = self._wait_s(transfer.target, now) if transfer.to_any else self.promise_s(now)
+        transfer.to_any_at = now + wait_s
         transfer.release_at = now if state.host_term is None else self.lease.until(self.membership)
         self.has_hosted = True  # prevents this leader from becoming the host later in this term
         state.stop_hosting(StopReason.HANDED_OVER, transfer.release_at, now)
+        if transfer.is_for_fitness:
+            self._announce_fitness_handover(transfer.target)
+
+    def _announce_fitness_handover(self, successor: MemberId) -> None:
+        state = self._state
+        ranking = self.policy.ranking
+        handover = FitnessHandover(state.term, successor, ranking.hint(successor), ranking.hint(state.me))
+        state.policy.fitness.handover = handover
+        for member in self.replication.progress:
+            state.send_now(member, handover)
 
     def _release_for_transfer(self, transfer: Transfer, now: float) -> None:
         state = self._state
@@ -495,12 +559,21 @@ class LeaderRole:
             return
         transfer.release_at = math.inf
         if transfer.to_any and not self._has_whole_log(transfer.target):
-            ready = [member for member in self.policy.successors(now) if self._has_whole_log(member)]
-            transfer.target = self.policy.best(ready, now) or transfer.target
+            transfer.target = self._substitute(transfer, now) or transfer.target
         if self._has_whole_log(transfer.target):
             self.reads.refuse_all()
             transfer.released, transfer.to_any_at, transfer.retransmit_at = True, math.inf, now
             transfer.expires_at = now + 2 * state.timing.promise_s
+
+    def _substitute(self, transfer: Transfer, now: float) -> MemberId | None:
+        """Return a voter that can take over at once, unless the transfer's target is worth waiting for."""
+        policy = self.policy
+        successors = policy.successors(now)
+        substitute = policy.best([member for member in successors if self._has_whole_log(member)], now)
+        if substitute is None or transfer.target not in successors or transfer.to_any_at == math.inf:
+            return substitute
+        is_as_suitable = policy.suitability(substitute, now) >= policy.suitability(transfer.target, now)
+        return substitute if is_as_suitable else None
 
     def _has_whole_log(self, member: MemberId) -> bool:
         return self.replication.match_index(member) == self._state.log.last_index

@@ -241,6 +241,19 @@ class HandOver:
 
 
 @immutable
+class FitnessHandover:
+    """Announces that the host has stopped in order to hand over to a fitter voter.
+
+    The message only changes how the migration is described, so it is not retransmitted.
+    """
+
+    term: Term
+    successor: MemberId
+    successor_hint: int
+    host_hint: int
+
+
+@immutable
 class Ranked:
     """One entry in the leader's ranking of the members by their fitness to host."""
 
@@ -322,6 +335,7 @@ Message = (
     | CommitNotice
     | InstallSnapshot
     | HandOver
+    | FitnessHandover
     | RankingNotice
     | ExitCommitment
     | PeerCommitment

@@ -191,6 +191,12 @@ class Progress:
         """Return whether the follower is so nearly up to date that it would not delay commits as a voter."""
         return self.sending is REPLICATE and self.match_index + CAUGHT_UP_ENTRIES > last_index
 
+    def is_close(self, last_index: LogIndex) -> bool:
+        """Like `is_caught_up`, but also True while the leader is retransmitting after a brief loss."""
+        if self.sending is PROBE and self.match_index and not self.is_unresponsive:
+            return self.match_index + CAUGHT_UP_ENTRIES > last_index
+        return self.is_caught_up(last_index)
+
     def record_contact(self, now: float) -> None:
         """Record that the follower has responded, and reset the retransmission backoff.
 

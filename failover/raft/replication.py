@@ -27,6 +27,8 @@ class Replication:
         """
         self.commit_min = LogIndex(0)
         """Nothing is committed until the entry at this index can be (rule 2 in `survivor.py`)."""
+        self.is_commit_held = False
+        """Whether to commit nothing, because this leader may yield to a fitter voter (see `leader.py`)."""
         assert state.log.membership is not None
         self.set_membership(state.log.membership)
 
@@ -193,7 +195,7 @@ class Replication:
         host's server function would then resume with an outdated state, which would contradict those replies.
         """
         state, membership = self._state, self._state.log.membership
-        if state.is_application_busy:
+        if state.is_application_busy or self.is_commit_held:
             return
         assert membership is not None
         index = membership.quorum_value(self.match_index)

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from failover.ids import LogIndex, MemberId, Term, immutable
 from failover.raft.membership import Membership
+from failover.raft.messages import FitnessHandover
 
 HeldAppends = Mapping[MemberId, Container[Hashable]]
 """For each member, `(term, last_index)` of each append that the transport is still delivering."""
@@ -56,6 +57,8 @@ class CoreView(NamedTuple):
     """
     exited: frozenset[MemberId] = frozenset()
     """The members whose latest known process is proved to have ended. Empty unless `survivor.py` is in use."""
+    fitness_handover: FitnessHandover | None = None
+    """The latest known handover from a running host to a fitter voter."""
 
     @property
     def host(self) -> MemberId | None:

@@ -160,8 +160,9 @@ class Timing:
     fitter_margin: int = 64
     """The host hands over to a voter whose fitness score is higher by at least this many points.
 
-    Scores range from 1 to 255. Set this field to 0 to disable such handovers. See also `fitter_dwell_s` and
-    `fitter_rest_s`.
+    A member that is elected after the host has failed does so at once, before its server starts. A running host
+    waits for `fitter_dwell_s` and `fitter_rest_s`. Scores range from 1 to 255. Set this field to 0 to disable both
+    kinds of handover.
     """
     fitter_dwell_s: float = 30.0
     """How long a voter must stay fitter than the host by `fitter_margin` before the host hands over to it.

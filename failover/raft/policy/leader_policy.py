@@ -14,7 +14,7 @@ from failover.ids import LogIndex, MemberId, immutable
 from failover.raft.connectivity import FULLY_CONNECTED
 from failover.raft.log import LogReader
 from failover.raft.membership import Membership
-from failover.raft.messages import Ranked
+from failover.raft.messages import UNKNOWN_HINT, Ranked
 from failover.raft.policy import voter_selection
 from failover.raft.policy.backoff import COMMIT_TIMEOUT_MAX_S, COMMIT_TIMEOUT_S, DiskTimeout, FailedTransfers
 from failover.raft.policy.promise_length import PromiseLength
@@ -58,6 +58,13 @@ REGROW_AFTER_S = 30.0
 
 Without this delay, a link that comes and goes would make the cluster alternate between three and five voters.
 """
+SUCCESSOR_WAIT_S = 0.1
+SUCCESSOR_ROUND_TRIPS = 4
+"""A game without a host waits for the fittest voter for at most `SUCCESSOR_WAIT_S` plus this many round trips.
+
+Finding the end of that voter's log takes one round trip, sending the rest takes another, and a retransmission
+takes two more. The constant part allows for its disk, and for a link whose latency has not been measured yet.
+"""
 ANNOUNCE_CHANGE_S = 0.5
 ANNOUNCE_AGAIN_S = 5.0
 """Seconds between announcements of the members' ranking, while the ranking stays the same.
@@ -79,6 +86,8 @@ class PolicyState:
         self.fitter_rest_s = timing.fitter_rest_s
         """How long this member must lead before it may transfer leadership to a fitter voter."""
         self.deprioritized_until = -math.inf
+        self.predecessor: MemberId | None = None
+        """The latest leader, unless that is this member or has chosen this member as its successor."""
 
     def deprioritize(self, until: float) -> None:
         """Let every other voter campaign before this member, until the given time."""
@@ -125,6 +134,10 @@ class LeaderPolicy:
         self._rests_until = now + state.fitter_rest_s
         self._commit_index: LogIndex | None = None
         self._committed_at = now
+        self.nominee: MemberId | None = None
+        """See `Core.nominate`."""
+        self._predecessor = state.predecessor
+        state.predecessor = None
         state.fitness.rank = None
 
     @property
@@ -212,9 +225,12 @@ class LeaderPolicy:
     ) -> frozenset[MemberId] | None:
         me, timing = self._me, self._timing
         swap = voter_selection.fitness_swap(membership, me=me, health=health, margin=timing.swap_margin)
-        is_lasting = self._swap.update(swap, now) >= timing.swap_dwell_s
+        if self._swap.update(swap, now) < timing.swap_dwell_s:
+            swap = None
+        if self.nominee is not None:
+            swap = voter_selection.swap_for(self.nominee, membership, me=me, health=health)
         voters = voter_selection.voters_wanted(
-            membership, me=me, health=health, swap=swap if is_lasting else None, kept=timing.voters_kept
+            membership, me=me, health=health, swap=swap, kept=timing.voters_kept
         )
         voters = self._apply_connectivity(membership, health, voters, now)
         is_early = voters is not None and voter_selection.overlooks_late_learner(membership, voters, health)
@@ -286,17 +302,41 @@ class LeaderPolicy:
         log. If no member is nearly caught up, the member with the longest log is chosen. Members that recently
         failed to take over are the last choice.
         """
-        hints = {each.member: each.hint for each in self.ranking.order}
 
-        def score(member: MemberId) -> tuple[bool, bool, bool, int, int, MemberId]:
-            progress = self._progress[member]
-            is_close = progress.is_caught_up(self._log.last_index)
-            hint = hints.get(member, 0) if is_close else 0
-            has_failed = self._state.failed_transfers.has(member, now)
-            is_preferred = not progress.is_deprioritized and not progress.has_backlog
-            return not has_failed, is_close, is_preferred, hint, progress.match_index, member
+        def score(member: MemberId) -> tuple[int, ...]:
+            return *self.suitability(member, now), self._progress[member].match_index
 
-        return max(members, key=score, default=None)
+        # Of several equal members, `max` returns the first. The ranking breaks ties in the same order.
+        return max(sorted(members), key=score, default=None)
+
+    def suitability(self, member: MemberId, now: float) -> tuple[int, ...]:
+        """Return a key by which a better successor compares higher."""
+        progress = self._progress[member]
+        is_close = progress.is_close(self._log.last_index)
+        hint = self.ranking.hint(member) if is_close else 0
+        has_failed = self._state.failed_transfers.has(member, now)
+        is_preferred = not progress.is_deprioritized and not progress.has_backlog
+        return not has_failed, is_close, is_preferred, hint
+
+    def fitter_voters(self, now: float) -> dict[MemberId, int]:
+        """Return the voters that should host instead of this newly elected leader, with their fitness scores.
+
+        A voter that has not responded yet is judged by the previous leader's ranking. That leader is never among
+        the results, because it has just failed or resigned. There are no results if it chose this one.
+        """
+        own_hint = self._state.fitness.hint
+        margin = self._timing.fitter_margin
+        if self._predecessor is None or not margin or own_hint == UNKNOWN_HINT:
+            return {}
+        fitter = {}
+        for voter in sorted(self._membership.voters_that_may_host - {self._me, self._predecessor}):
+            progress = self._progress[voter]
+            hint = self.ranking.hint(voter) if progress.hint is None else progress.hint
+            is_willing = not progress.is_leaving and not progress.is_deprioritized
+            has_failed = self._has_exited(voter) or self._state.failed_transfers.has(voter, now)
+            if hint >= own_hint + margin and is_willing and not has_failed:
+                fitter[voter] = hint
+        return fitter
 
     def has_successor(self, now: float) -> bool:
         """Return whether another member could become the host.
@@ -323,8 +363,12 @@ class LeaderPolicy:
 
     def _is_staying(self, member: MemberId, now: float) -> bool:
         progress = self._progress.get(member)
-        has_exited = self._survivor is not None and member in self._survivor.exited
-        return progress is not None and progress.is_reachable(now) and not progress.is_leaving and not has_exited
+        if progress is None or self._has_exited(member):
+            return False
+        return progress.is_reachable(now) and not progress.is_leaving
+
+    def _has_exited(self, member: MemberId) -> bool:
+        return self._survivor is not None and member in self._survivor.exited
 
     # --- stalled commits ---
 

@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable
 
 from failover.ids import MemberId, immutable
 from failover.raft.membership import Membership
-from failover.raft.messages import HINT_MAX, UNKNOWN_HINT, Ranked
+from failover.raft.messages import HINT_MAX, UNKNOWN_HINT, FitnessHandover, Ranked
 
 HINT_STEP = 16
 """A fitness score must change by at least this much to take effect, so that noise does not reorder members."""
@@ -64,13 +64,17 @@ class Ranking:
         self.order: tuple[Ranked, ...] = ()
         self._ranks: dict[MemberId, int] = {}
 
+    def hint(self, member: MemberId) -> int:
+        """Return the fitness score by which `member` is ranked."""
+        return self._hints.get(member, UNKNOWN_HINT)
+
     def smooth(self, member: MemberId, hint: int | None) -> int:
         """Return the fitness score by which to rank `member`.
 
         `hint` is the score that the member last reported. It replaces the previous score only if the two differ by
         at least `HINT_STEP`, or if either score is unknown.
         """
-        known = self._hints.get(member, UNKNOWN_HINT)
+        known = self.hint(member)
         if hint is None or (UNKNOWN_HINT not in (known, hint) and abs(hint - known) < HINT_STEP):
             return known
         self._hints[member] = hint
@@ -79,11 +83,12 @@ class Ranking:
     def update(self, health: Collection[MemberHealth], voters: Collection[MemberId]) -> bool:
         """Sort the members again, and return whether the order or any fitness score has changed."""
         order = tuple([Ranked(each.member, each.hint) for each in fittest_first(health, voters)])
+        # A promotion changes the ranks even if it leaves the order as it is.
+        others = [each.member for each in order if each.member in voters and each.member != self._me]
+        self._ranks = {member: rank for rank, member in enumerate(others)}
         if order == self.order:
             return False
         self.order = order
-        others = [each.member for each in order if each.member in voters and each.member != self._me]
-        self._ranks = {member: rank for rank, member in enumerate(others)}
         self._hints = {each.member: each.hint for each in order}
         return True
 
@@ -106,6 +111,8 @@ class Fitness:
         """
         self.order: tuple[Ranked, ...] = ()
         """The members from the fittest to the least fit, as last ranked by the current or previous leader."""
+        self.handover: FitnessHandover | None = None
+        """See `CoreView.fitness_handover`."""
 
     def set_hint(self, hint: int) -> None:
         """Set this member's own fitness to host, from 1 to 255, or 0 if unknown."""

@@ -154,6 +154,12 @@ def fitness_swap(membership: Membership, *, me: MemberId, health: Health, margin
     return (worst.member, best.member) if best.hint >= worst.hint + margin else None
 
 
+def swap_for(learner: MemberId, membership: Membership, *, me: MemberId, health: Health) -> Swap | None:
+    """Return the swap that gives `learner` the vote of the least fit voter."""
+    voters = _by_preference(membership.voters - {me}, membership.voters, me, health)
+    return (voters[-1], learner) if voters else None
+
+
 def fitter_host(membership: Membership, *, me: MemberId, health: Health, margin: int) -> MemberId | None:
     """Return the fittest voter, if its fitness score exceeds the leader's by at least `margin`."""
     voters = [each for each in _comparable(membership.voters - {me}, health) if not each.is_deprioritized]

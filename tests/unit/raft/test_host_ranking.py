@@ -112,6 +112,14 @@ def test_ranks_exclude_the_leader_and_learners():
     assert [ranking.rank(member) for member in (A, B, C, D)] == [0, None, 1, None]
 
 
+def test_a_promoted_learner_gets_a_rank_even_if_the_order_stays_the_same():
+    ranking = Ranking(A, ())
+    health = [MemberHealth(member=member) for member in (A, B, C)]
+    ranking.update(health, {A})
+    ranking.update(health, VOTERS)
+    assert (ranking.rank(B), ranking.rank(C)) == (0, 1)
+
+
 def test_debounce_measures_how_long_a_value_has_been_unchanged():
     dwell = Debounce()
     assert [dwell.update("x", now) for now in (1.0, 2.0, 4.0)] == [0.0, 1.0, 3.0]
@@ -295,7 +303,7 @@ def test_the_lowest_ranked_member_is_elected_if_it_is_the_only_candidate():
     table.run(0.01)  # the last heartbeats arrive
     for name in (A, B):  # these members are alive and vote, but do not campaign
         table[name].core._candidate_role.back_off(table.now, at_least_s=60)
-    assert table.with_host(2.0).core.me == C
+    assert table.until(lambda: table.leaders, 2.0).leaders == [table[C]]
 
 
 def test_a_fit_joiner_that_cannot_campaign_yet_does_not_block_elections():

@@ -27,7 +27,7 @@ TIMES = {
     "Lease": ("_sent", "_backed_until", "_first_due", "_known"),
     "CandidateRole": ("_due", "_pre_vote_began_at"),
     "Election": ("_send_at", "_first_sent_at", "expires_at"),
-    "LeaderRole": ("_next_round",),
+    "LeaderRole": ("_next_round", "_yield_until"),
     "Transfer": ("expires_at", "release_at", "to_any_at", "retransmit_at"),
     "FailedTransfers": ("_until",),
     "DiskTimeout": ("_backed_off_at",),
