@@ -10,7 +10,7 @@ An event can be out of date by the time it is read, so check `member.is_host` be
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
-from typing import Any
+from typing import Any, TypeVar
 
 from failover.ids import Epoch, Generation, LogIndex, MemberId
 
@@ -45,6 +45,26 @@ def _shown(value: object) -> str:
     return value.hex()[:8] if isinstance(value, bytes) else str(value) if isinstance(value, Epoch) else repr(value)
 
 
+class _MigrationEvent(_Event):
+    """Adds a flag that is not a field, because the fields also define `repr` and the sidecar's messages."""
+
+    __slots__ = ("_is_for_fitness",)
+
+    @property
+    def is_for_fitness(self) -> bool:
+        """Whether the host handed over by itself, because another computer has a much higher fitness score."""
+        return getattr(self, "_is_for_fitness", False)
+
+
+_Migration = TypeVar("_Migration", bound=_MigrationEvent)
+
+
+def mark_for_fitness(event: _Migration, is_for_fitness: bool) -> _Migration:
+    """Set `is_for_fitness` on a new event, and return the event."""
+    object.__setattr__(event, "_is_for_fitness", is_for_fitness)
+    return event
+
+
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class BecomeHost(_Event):
     """This member has become the host. It has applied every command that earlier hosts committed."""
@@ -55,9 +75,12 @@ class BecomeHost(_Event):
     The epoch contains a Raft term, which is higher than the term of any earlier host.
     """
 
+    def __str__(self) -> str:
+        return "This computer is now the host."
+
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
-class StopHost(_Event):
+class StopHost(_MigrationEvent):
     """This member is no longer the host.
 
     The `Host` object that was passed to the server function can no longer be used.
@@ -78,9 +101,19 @@ class StopHost(_Event):
     error: BaseException | None = None
     """The exception that the server function raised, if that is why this member stopped hosting."""
 
+    def __str__(self) -> str:
+        stopped = "This computer is no longer the host"
+        if self.error is not None:
+            return f"{stopped}, because its server failed ({type(self.error).__name__}: {self.error})."
+        if self.is_for_fitness:
+            return f"{stopped}, because another one is better suited."
+        if self.reason in ("lease lost", "higher term"):
+            return f"{stopped}, because it lost contact with the others."
+        return f"{stopped}."
+
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
-class HostChanged(_Event):
+class HostChanged(_MigrationEvent):
     """A member, possibly this one, has become the host. Durations are measured on this member's clock."""
 
     host: MemberId
@@ -120,6 +153,19 @@ class HostChanged(_Event):
     - `crashed`: the old host crashed, and a watchdog process on its computer reported the crash.
     - `silent`: the old host stopped responding.
     """
+
+    def __str__(self) -> str:
+        name = self.name or "An unnamed player"
+        if self.is_for_fitness:
+            return f"{name} is now the host, because that computer is better suited."
+        match self.cause or self.reason:
+            case "founded":
+                return f"{name} is the host."
+            case "crashed":
+                return f"The host crashed. {name} is now the host."
+            case "silent":
+                return f"The host stopped responding. {name} is now the host."
+        return f"{name} is now the host."
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)

@@ -637,7 +637,8 @@ async def open_member(
         wake: Called from the member's thread whenever an event has been queued.
         fitness: A function that returns how suitable this computer is as host, from 1 (worst) to 255 (best), or 0
             if unknown. It is called every few seconds and must not block. Without this function, or whenever it
-            returns None, the library measures fitness itself.
+            returns None, the library measures fitness itself. Use the whole scale, because a change of less than
+            16 points is ignored.
         surroundings: Replacements for the clock, the random number generator and other parts of the environment,
             mainly for tests.
 

@@ -13,9 +13,10 @@ save. Each module imports only those listed above it:
     opening.py         the functions that open and list games
 """
 
-from failover.hosting.handle import Computer, Hosting, HostingEvent
+from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
 from failover.hosting.opening import open_hosting, saved_games, share_hosting
+from failover.rooms import Computer
 
 __all__ = [
     "Computer",

@@ -6,6 +6,7 @@ no better, and the other players can see what they are waiting for. All of this 
 
 from __future__ import annotations
 
+import errno
 from contextlib import suppress
 
 from failover import HostChanged, Member, NotHost
@@ -109,6 +110,20 @@ class Availability:
         elif self._published:
             self._published = _RECOVERED
         link.live.publish(self._published)
+
+
+def describe_resignation(reason: object) -> str:
+    """Return the argument of `Hosting.resign` as the players see it, without an error number."""
+    if isinstance(reason, OSError) and reason.errno == errno.EADDRINUSE:
+        return "another program is using its port"
+    if isinstance(reason, OSError) and reason.strerror:
+        return f"{reason.strerror}: {reason.filename}" if reason.filename else str(reason.strerror)
+    return str(reason) or "the game has declined"
+
+
+def is_polling(member: bytes, link: Link) -> bool:
+    """Return False if a member has published that its program has stopped polling."""
+    return link.live.latest(link.id).get(member) != _NOT_POLLING.encode()
 
 
 def host_problem(host: HostChanged, link: Link) -> HostUnavailable | None:

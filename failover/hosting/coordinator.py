@@ -10,12 +10,13 @@ import trio
 
 import failover
 from failover import Host, Member
-from failover.hosting.availability import STEP_S, Availability, host_problem
+from failover.hosting.availability import STEP_S, Availability, host_problem, is_polling
 from failover.hosting.locator import Destination, HostUnavailable, Locator
 from failover.hosting.period import Period
 from failover.logs import player_logger
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.effects import StopReason
+from failover.rooms.game import InvalidMove, Player
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView, Signal
@@ -66,12 +67,14 @@ class Coordinator:
         self._member = member
         self._is_closing = False
         self.link = link
+        link.prepare_handover = self._prepare_handover
         self.clock = options.surroundings.clock
         self.locator = Locator(member, self.clock, options.network.get("bind", "::"))
 
     def on_event(self, event: failover.Event) -> None:
         """See `OwnServer`."""
         if isinstance(event, failover.StopHost) and self.period is not None and self.period.epoch == event.epoch:
+            self.period.has_ended_for_fitness = event.is_for_fitness
             self.period.end(event.reason)
             self.link.notifier.notify()
         self.locator.on_event(event)
@@ -122,6 +125,12 @@ class Coordinator:
         period.end(StopReason.CLOSED.value)
         if period.has_failed_saves:
             log.warning("closed before the last save was confirmed; the game may continue from an earlier one")
+
+    async def _prepare_handover(self, successor: Player) -> None:
+        if not is_polling(successor.id, self.link):
+            raise InvalidMove(f"{successor.name}'s game is not responding, and cannot host.")
+        if self.period is not None:
+            await self.period.flush_earlier()
 
     async def _review_role(self, period: Period) -> NoReturn:
         while True:

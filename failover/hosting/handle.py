@@ -7,7 +7,7 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import replace
 from typing import Any, Self
 
 from failover import (
@@ -23,13 +23,15 @@ from failover import (
     fingerprint,
     rooms,
 )
+from failover.events import mark_for_fitness
+from failover.hosting.availability import describe_resignation
 from failover.hosting.coordinator import Coordinator
 from failover.hosting.locator import Destination, HostUnavailable
 from failover.hosting.period import Period, refused_save
 from failover.hosting.world import WorldStore
 from failover.logs import player_logger
 from failover.raft.effects import StopReason
-from failover.rooms import Reply, Room
+from failover.rooms import Computer, Reply, Room
 from failover.rooms.objects.clocks import show_clock
 from failover.rooms.room import EventIterator
 from failover.rooms.values.conversion import Mismatch
@@ -57,21 +59,7 @@ HostingEvent = (
     | rooms.ReachChanged
     | rooms.RoomClosed
 )
-"""Any event that `Hosting.poll` returns. Except for the first three, `str(event)` is a sentence for the player."""
-
-
-@dataclass(frozen=True)
-class Computer:
-    """A player's computer, as listed in `Hosting.computers`."""
-
-    player_id: str
-    """That computer's `Hosting.player_id`."""
-    name: str
-    """The player's name."""
-    is_connected: bool
-    """Whether the player is running the game and is reachable."""
-    addresses: tuple[str, ...]
-    """The computer's IPv4 addresses, with the most promising first."""
+"""Any event that `Hosting.poll` returns. `str(event)` is a sentence for the player."""
 
 
 class Hosting:
@@ -196,7 +184,28 @@ class Hosting:
         """
         period = self._period
         if period is not None and not period.stop_reason:
-            self._coordinator.resign(period, str(reason) or "the game has declined")
+            self._coordinator.resign(period, describe_resignation(reason))
+
+    def hand_over(self, player: str | Computer) -> Reply[None]:
+        """Move the server to another player's computer. Only the host can do this.
+
+        The saves so far are committed first, and `StopHost` follows. The reply completes once that computer is the
+        host. If it cannot take over, `MoveRejected` gives the reason.
+
+        Args:
+            player: A name, a `player_id`, or an item of `computers`.
+        """
+        return self._room.hand_over(player)
+
+    @property
+    def host_name(self) -> str:
+        """The name of the player whose computer is the host, or "" while the game is connecting or paused."""
+        return self._room.host_name
+
+    @property
+    def next_host_name(self) -> str:
+        """The name of the player whose computer is first in line to replace the host, or "" if there is none."""
+        return self._room.next_host_name
 
     @property
     def host_address(self) -> str | None:
@@ -219,12 +228,8 @@ class Hosting:
 
         Send the addresses to clients that are not members, such as browsers, which can then try them in turn.
         """
-        latest = self._link.publisher.latest
         addresses = self._coordinator.locator.addresses
-        return tuple(
-            Computer(fingerprint(MemberId(each.id)), each.name, each.is_connected, addresses.get(each.id, ()))
-            for each in (latest.room.people if latest else ())
-        )
+        return tuple(replace(each, addresses=addresses.get(each.player_id, ())) for each in self._room.computers)
 
     @property
     def prompt(self) -> Prompt[Reply[None]] | None:
@@ -340,7 +345,8 @@ class Hosting:
         period, self._period = self._period, None
         if period is None:
             return []
-        return [StopHost(period.epoch, period.stop_reason or StopReason.CLOSED.value)]
+        event = StopHost(period.epoch, period.stop_reason or StopReason.CLOSED.value)
+        return [mark_for_fitness(event, period.has_ended_for_fitness)]
 
     def _follow_host(self) -> list[HostingEvent]:
         events: list[HostingEvent] = []

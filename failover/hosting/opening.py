@@ -53,7 +53,8 @@ def share_hosting(
         max_players: How many players the game holds, including those who have closed it. The limit is 28.
         continue_after_s: How long one of two computers waits for the other; see `Game.continue_after_s`.
         fitness: Returns how suitable this computer is as the host, from 1 to 255, or None to let the library
-            measure that. The library's thread calls it every few seconds, so it must not block.
+            measure that. The library's thread calls it every few seconds, so it must not block. Use the whole
+            scale, because a change of less than 16 points is ignored.
         poll_timeout_s: After this long without a poll, the host role moves to a program that does poll. The time
             doubles whenever that has happened, so that a server that is slow to start still gets to run.
         options: Network options as for `create_room`, such as `relay`, `bind`, `port` and `settings`. They apply

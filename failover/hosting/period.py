@@ -12,7 +12,7 @@ import math
 import threading
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from functools import partial
 from typing import NoReturn
 
@@ -81,6 +81,7 @@ class Period:
         """The latest encoded world, confirmed or not, or None if nothing was ever saved."""
         self.has_saved = False
         self.has_failed_saves = False
+        self.has_ended_for_fitness = False
         self.stop_reason = ""
         """`StopHost.reason`, or "" while saves are accepted."""
         self._run_soon = trio_caller()
@@ -160,6 +161,14 @@ class Period:
         """Wait until every save has its reply."""
         while self._waiting or self._in_flight:
             await self._changed.wait()
+
+    async def flush_earlier(self) -> None:
+        """Wait until the saves so far have their replies. Unlike `flush`, this ends while the server is saving."""
+        with self._lock:
+            pending = [*self._in_flight, *self._waiting]
+        if pending:
+            with suppress(NotHost, OutcomeUnknown):  # the program gets these through the same reply
+                await pending[-1]
 
     async def _commit_waiting(self, proposer: CommandRunner) -> None:
         with self._lock:

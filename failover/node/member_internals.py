@@ -1,4 +1,7 @@
-"""What rooms and `failover.hosting` need beyond the public API. Use it only in the member's trio loop."""
+"""What rooms and `failover.hosting` need beyond the public API.
+
+Use it only in the member's trio loop, unless a method allows any thread. Those read under the engine's lock.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +17,7 @@ from failover.net.frames import STREAM_SIZE_MAX, Direction
 from failover.net.interfaces import Networks
 from failover.net.peer import relay
 from failover.net.peer.unreliable_rate import OVERHEAD_SIZE
+from failover.net.peers import Peers
 from failover.net.relay.quotas import Limits
 from failover.node.components import Components
 from failover.node.hosting.host import Host
@@ -63,7 +67,7 @@ class MemberInternals:
         return await self._parts.own_address.list_networks(is_uncached=False)
 
     def next_hosts(self) -> tuple[MemberId, ...]:
-        """See `Status.next_hosts`."""
+        """See `Status.next_hosts`. Any thread may call this."""
         return self._parts.engine.with_core(Core.status).next_hosts
 
     @property
@@ -72,8 +76,13 @@ class MemberInternals:
         return self._parts.stalls.is_disk_stalled
 
     def log_status(self) -> CoreStatus:
-        """Return this member's log indexes."""
+        """Return this member's log indexes, and the fitness scores. Any thread may call this."""
         return self._parts.engine.with_core(Core.status)
+
+    def pings_ms(self) -> dict[MemberId, float | None]:
+        """Return `MemberStatus.round_trip_ms` for each member, and 0 for this one. Any thread may call this."""
+        links = self._parts.engine.with_peers(Peers.links)
+        return {member: link.round_trip_ms for member, link in links.items()} | {self._parts.context.me: 0.0}
 
     def host_silent_s(self) -> float:
         """Return the time since the latest message from a leader."""
@@ -87,6 +96,15 @@ class MemberInternals:
     def avoid_hosting(self, seconds: float) -> None:
         """Make this member the last choice as the next host."""
         self._parts.loop.command(lambda core, now: core.deprioritize(now + seconds))
+
+    @contextmanager
+    def nominating(self, member: MemberId) -> Iterator[None]:
+        """See `Core.nominate`."""
+        self._parts.engine.with_core(lambda core, _: core.nominate(member))
+        try:
+            yield
+        finally:
+            self._parts.engine.with_core(lambda core, _: core.nominate(None))
 
     def resign(self) -> None:
         """End this member's period as host, and cause an election."""

@@ -79,12 +79,14 @@ from failover.rooms.game import (
 from failover.rooms.local import LocalRoom
 from failover.rooms.objects.declarations import adapter, room_clock, static, stored, transient
 from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
+from failover.rooms.player.computers import Computer
 from failover.rooms.reply import Reply
 from failover.rooms.room import Room
 from failover.rooms.saved import SavedRoom, saved_rooms
 
 __all__ = [
     "Action",
+    "Computer",
     "EventsMissed",
     "FailoverError",
     "Game",

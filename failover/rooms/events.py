@@ -3,10 +3,20 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal
+from typing import Any, Literal, Self
 
 from failover import Outage
 from failover.node.recovery.interruption import describe_unverified
+
+
+class _Rewordable:
+    """An event whose sentence can depend on the player who receives it, while its fields do not."""
+
+    _text = ""
+
+    def _reword(self, text: str) -> Self:
+        object.__setattr__(self, "_text", text)  # the subclasses are frozen
+        return self
 
 
 @dataclass(frozen=True)
@@ -18,7 +28,7 @@ class StateChanged:
 
 
 @dataclass(frozen=True)
-class PhaseChanged:
+class PhaseChanged(_Rewordable):
     """A match has started or ended.
 
     A player who opens a room after a match has started also gets the events of that match's phases so far.
@@ -28,7 +38,9 @@ class PhaseChanged:
     """The new phase: "playing" or "over"."""
 
     def __str__(self) -> str:
-        return "The match has started." if self.phase == "playing" else "The match is over."
+        if self.phase == "playing":
+            return self._text or "The match has started."
+        return "The match is over."
 
 
 @dataclass(frozen=True)
@@ -68,7 +80,7 @@ class EventsMissed:
 
 
 @dataclass(frozen=True)
-class PlayerChanged:
+class PlayerChanged(_Rewordable):
     """Another player or spectator has joined, disconnected, reconnected or left."""
 
     change: str
@@ -79,7 +91,7 @@ class PlayerChanged:
     """The player's seat, or None for a spectator."""
 
     def __str__(self) -> str:
-        return f"{self.name} {self.change}."
+        return self._text or f"{self.name} {self.change}."
 
 
 @dataclass(frozen=True)
@@ -152,8 +164,12 @@ class HostMigrated:
 
     name: str
     """The name of the player whose computer is now the host."""
+    is_for_fitness: bool = field(default=False, compare=False, repr=False)
+    """Whether the previous host handed over by itself, because that computer has a much higher fitness score."""
 
     def __str__(self) -> str:
+        if self.is_for_fitness:
+            return f"{self.name} is now the host, because that computer is better suited."
         return f"{self.name} is now the host."
 
 
@@ -277,7 +293,7 @@ class RoomClosed:
     """This player is no longer in the room, for example after being kicked. No further events follow."""
 
     reason: str
-    """Why the room was closed."""
+    """A sentence on why this player is no longer in the room, which may go on for the others."""
 
     def __str__(self) -> str:
         return self.reason

@@ -73,7 +73,8 @@ def create_room(
             With a relay, the room's code and ticket work over the internet. None reads the FAILOVER_RELAY
             environment variable, and "" forbids any relay.
         options: Network options for `failover.open_member`, such as `bind`, `port`, `addresses` and
-            `settings`. With `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and
+            `settings`. `fitness` is a function that rates this computer as the host, from 1 to 255.
+            With `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and
             `guest_bind` is the IP address on which it is opened. `guest_url` replaces the address in `Room.url`,
             as in "192.168.1.5:8350" or "https://party.example.org". `guest_proxy` is the IP address or network of
             a reverse proxy whose `X-Forwarded-For` header is trusted, or a list of them.

@@ -26,7 +26,8 @@ from failover.rooms.game import (
     has_guests,
 )
 from failover.rooms.objects.clocks import show_clock
-from failover.rooms.player import kicking
+from failover.rooms.player import handover, kicking
+from failover.rooms.player.computers import Computer, list_computers, next_host_name
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.player.link import Link, MemberTask
 from failover.rooms.player.outbox import Call
@@ -216,7 +217,21 @@ class Room(Generic[View, Lobby, Live]):
     @property
     def host_name(self) -> str:
         """The name of the player whose computer is the host, or "" while the room is connecting or paused."""
-        return "" if self.is_paused or self.is_closed else self._link.connectivity.host_name
+        host = self._link.connectivity.host
+        return "" if host is None else host.name
+
+    @property
+    def next_host_name(self) -> str:
+        """The name of the player whose computer is first in line to replace the host, or "" if there is none."""
+        return next_host_name(self._link)
+
+    @property
+    def computers(self) -> tuple[Computer, ...]:
+        """Every computer that may become the host, including this one, with its fitness and ping.
+
+        It is empty until the room connects. The values change without `poll`, and cause no event.
+        """
+        return list_computers(self._link)
 
     @property
     def failures_survived(self) -> int:
@@ -437,6 +452,16 @@ class Room(Generic[View, Lobby, Live]):
             which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
             return self._rejected("kick", f"There is no other player {which}.")
         return self._spawn("kick", partial(kicking.remove_member, self._link, target.id))
+
+    def hand_over(self, player: str | Player | Computer) -> Reply[None]:
+        """Make another player's computer the host. Only the host can do this.
+
+        The reply completes once that computer has taken over. If it cannot, `MoveRejected` gives the reason.
+
+        Args:
+            player: A name, or an item of `players` or `computers`.
+        """
+        return self._spawn("hand_over", partial(handover.hand_over, self._link, player))
 
     def approve(self, request: SeatRequested) -> Reply[None]:
         """Give a guest's seat, and with it the guest's view, to the phone that has asked for it.

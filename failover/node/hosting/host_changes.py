@@ -6,7 +6,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Sequence
 
-from failover.events import HostChanged, QuorumLost, QuorumRegained
+from failover.events import HostChanged, QuorumLost, QuorumRegained, mark_for_fitness
 from failover.ids import Epoch, MemberId, Term, immutable
 from failover.node.runtime.context import NodeContext
 from failover.raft.effects import StopReason
@@ -60,6 +60,11 @@ class HostChanges:
 
         The field is reset to None when `HostChanged` is emitted for the next host.
         """
+        self._released_term = Term(0)
+        """The latest value of `term` whose host released its lease.
+
+        The view's own value may belong to a later leader that never hosted, such as a witness.
+        """
         self._is_quorum_lost = False
         self.timeline: deque[Change] = deque(maxlen=TIMELINE_MAX)
 
@@ -72,6 +77,8 @@ class HostChanges:
             self._election = self._election or (self._clock(), *previous_contact)
         elif view.leader is not None and view.term == self.term:
             self._election = None
+        if view.released_term == self.term:
+            self._released_term = self.term
         if view.exited and self._has_outlived_partner(before.membership, view.membership):
             log.info("the other voter has crashed; this member is now the only voter, and is needed to resume")
         if view.quorum_loss is not None and not self._is_quorum_lost:
@@ -133,9 +140,15 @@ class HostChanges:
         if cause in ("crashed", "handed over"):
             silence_s = max(0.0, silence_s - self._heartbeat_s)
         reason = "silent" if cause == "crashed" else cause
-        self.term, self._election, self._own_end = term, None, None
         epoch, name = Epoch(cluster_info.generation, term), cluster_info.name_of(host)
         event = HostChanged(host, epoch, silence_s * 1_000, (now - began_at) * 1_000, reason, name, cause)
+        handover = self._view.fitness_handover
+        if handover is not None and (handover.term, handover.successor) == (self.term, host):
+            mark_for_fitness(event, True)
+            log.info(
+                "%s takes over with a fitness of %d against %d", name, handover.successor_hint, handover.host_hint
+            )
+        self.term, self._election, self._own_end = term, None, None
         self.timeline.append(Change(now, event))
         self._regain_quorum()
         self._emit(event)
@@ -152,7 +165,7 @@ class HostChanges:
         # In a planned handover, the old host notifies the voters that it has released its lease. Learners are not
         # notified, so they rely on timing. A learner assumes a handover if the election began less than half an
         # election timeout after the old host's last message.
-        return "handed over" if self._view.released_term >= self.term or silence_s < promise_s / 2 else "silent"
+        return "handed over" if self._released_term == self.term or silence_s < promise_s / 2 else "silent"
 
     def _regain_quorum(self) -> None:
         if self._is_quorum_lost:

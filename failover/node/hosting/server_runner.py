@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 import trio
 
 from failover.errors import FailoverError, NotHost, OutcomeUnknown, UsageError
-from failover.events import BecomeHost, StopHost
+from failover.events import BecomeHost, StopHost, mark_for_fitness
 from failover.ids import Epoch, MemberId, Term
 from failover.messages import Ask, KeyedAsk
 from failover.node.hosting.host import Host
@@ -118,7 +118,9 @@ class ServerRunner:
         failure, self._failure = self._failure, None
         if failure is None:
             self._backoff_s = 0.0
-        self._context.events.put(StopHost(session.epoch, reason.value, failure))
+        handover = self._loop.engine.view.fitness_handover
+        is_for_fitness = handover is not None and handover.term == session.epoch.term
+        self._context.events.put(mark_for_fitness(StopHost(session.epoch, reason.value, failure), is_for_fitness))
         self._scope.cancel()
         self._approval.clear()
 

@@ -6,7 +6,6 @@ another thread, because reading the battery can be slow.
 
 from __future__ import annotations
 
-import logging
 import math
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
@@ -16,10 +15,11 @@ import psutil
 import trio
 
 from failover.ids import immutable
+from failover.logs import player_logger
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.messages import HINT_MAX, UNKNOWN_HINT
 
-log = logging.getLogger("failover")
+log = player_logger()
 
 SAMPLE_INTERVAL_S = 3.0
 """The interval between updates of the score that rates this computer as a host, in seconds."""
@@ -164,11 +164,22 @@ class FitnessWatch:
         """
         try:
             hint = self._custom() if self._custom is not None else None
-            if hint is not None and (not isinstance(hint, int) or not UNKNOWN_HINT <= hint <= HINT_MAX):
-                raise ValueError(f"fitness() must return an integer from 0 to {HINT_MAX}, got {hint!r}")
         except Exception as error:  # keep running, because a missing score only affects the choice of host
             if not self._has_logged_error:
                 log.error("the application's fitness function failed: %r", error, exc_info=error)
-            self._has_logged_error = True
-            return UNKNOWN_HINT
-        return hint
+        else:
+            if hint is None or _is_score(hint):
+                return hint
+            if not self._has_logged_error:
+                log.warning(
+                    "fitness() returned %.40r, which is ignored; return an integer from 1 (worst) to 255 (best), "
+                    "such as 1 + round(254 * fraction)",
+                    hint,
+                )
+        self._has_logged_error = True
+        return UNKNOWN_HINT
+
+
+def _is_score(value: object) -> bool:
+    """A bool is encoded as a type of its own, so the host would reject every message that carried one."""
+    return isinstance(value, int) and not isinstance(value, bool) and UNKNOWN_HINT <= value <= HINT_MAX

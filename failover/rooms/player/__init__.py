@@ -20,4 +20,6 @@
     link.py           connects these parts to the current member
     figures.py        measures the tick rate and the traffic, for `failover try`
     kicking.py        removes another computer
+    computers.py      lists the computers, with their fitness and ping
+    handover.py       hands the host role to a named player
 """

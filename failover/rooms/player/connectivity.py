@@ -35,8 +35,7 @@ class Connectivity:
         self._continue_after_s = continue_after_s
         self._outages: OutageWatch | None = None
         """The watch of the member that is running, if any."""
-        self.host_name = ""
-        """The name of the latest host."""
+        self._latest_host: failover.HostChanged | None = None
         self.paused: Paused | None = None
         """The event that describes the current pause."""
         self.status = Interruption()
@@ -51,6 +50,11 @@ class Connectivity:
         self._reported_obstacles: set[str] = set()
         self._is_out_of_sync = False
         """Whether `OutOfSync` has been emitted for the current member."""
+
+    @property
+    def host(self) -> failover.HostChanged | None:
+        """The event that announced the host, or None while the room is connecting, paused or closed."""
+        return None if self.paused or self._notifier.is_closed else self._latest_host
 
     @property
     def split(self) -> tuple[GenerationMet, ...]:
@@ -83,9 +87,9 @@ class Connectivity:
         self._set_status(status)
         match event:
             case failover.HostChanged():
-                self.host_name = event.name
+                self._latest_host = event
                 if event.cause != "founded":
-                    self._notifier.notify(HostMigrated(event.name))
+                    self._notifier.notify(HostMigrated(event.name, event.is_for_fitness))
             case failover.StateDiverged() if not self._is_out_of_sync:
                 self._is_out_of_sync = True
                 self._notifier.notify(OutOfSync())

@@ -26,7 +26,7 @@ from failover import (
     WrongVersion,
 )
 from failover.rooms.events import MoveRejected, MovesDiscarded
-from failover.rooms.game import InvalidMove
+from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
 from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.invitation import RoomInvitation
@@ -90,6 +90,8 @@ class Link:
         self.seat_requests = SeatRequests()
         self.call_counts: Counter[str] = Counter()
         """How often this player's hosts have called each method of the game."""
+        self.prepare_handover: Callable[[Player], Awaitable[None]] | None = None
+        """Lets a game's own server get ready for `Room.hand_over`, or refuse it by raising `InvalidMove`."""
 
         self.name = name
         self._plays = plays

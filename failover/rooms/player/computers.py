@@ -1,0 +1,70 @@
+"""Describes the computers that can host a room. Any thread may call these functions."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from failover import MemberId, fingerprint
+from failover.node.member_internals import MemberInternals
+from failover.rooms.game import Player
+from failover.rooms.player.link import Link
+
+
+@dataclass(frozen=True)
+class Computer:
+    """A player's computer, as listed in `computers`. Equality ignores `is_host`, `fitness` and `ping_ms`."""
+
+    player_id: str
+    """Identifies the player, as `Hosting.player_id` does."""
+    name: str
+    """The player's name."""
+    is_connected: bool
+    """Whether the player is running the game and is reachable."""
+    addresses: tuple[str, ...] = ()
+    """With `share_hosting`, the computer's IPv4 addresses, with the most promising first."""
+    is_host: bool = field(default=False, compare=False)
+    """Whether that computer is the host."""
+    fitness: int = field(default=0, compare=False)
+    """How suitable that computer is as the host, from 1 to 255, or 0 if that is unknown."""
+    ping_ms: float | None = field(default=None, compare=False)
+    """The round-trip time from this computer: 0 for itself, and None if disconnected or not measured yet."""
+
+
+def list_computers(link: Link) -> tuple[Computer, ...]:
+    """See `Room.computers`."""
+    member = link.member
+    scores = MemberInternals(member).log_status().fitness if member else {}
+    pings_ms = MemberInternals(member).pings_ms() if member else {}
+    host = link.connectivity.host
+    computers = []
+    for member_id, person in _people_at_computers(link).items():
+        computer = Computer(
+            fingerprint(member_id),
+            person.name,
+            person.is_connected,
+            is_host=host is not None and host.host == member_id,
+            fitness=scores.get(member_id, 0) if person.is_connected else 0,
+            ping_ms=pings_ms.get(member_id) if person.is_connected else None,
+        )
+        computers.append(computer)
+    return tuple(computers)
+
+
+def next_host_name(link: Link) -> str:
+    """See `Room.next_host_name`."""
+    member = link.member
+    host = link.connectivity.host
+    if member is None or host is None:
+        return ""
+    people = _people_at_computers(link)
+    for voter in MemberInternals(member).next_hosts():
+        if voter != host.host and voter in people and people[voter].is_connected:
+            return people[voter].name
+    return ""
+
+
+def _people_at_computers(link: Link) -> dict[MemberId, Player]:
+    latest = link.publisher.latest
+    if latest is None:
+        return {}
+    return {MemberId(each.id): each for each in latest.room.people if not each.is_guest}
