@@ -65,6 +65,7 @@ class HostChange:
     game: int
     """The number of the game (`Table.game`) during which the migration happened."""
     new_host: bytes = b""
+    is_for_fitness: bool = False
     was_away: bool = False
     """Whether this member was cut off or frozen, so that the durations measure its absence, not the migration."""
 
@@ -193,6 +194,7 @@ class HostChanges:
             seal_after=b"",
             game=self._last.game,
             new_host=event.host,
+            is_for_fitness=event.is_for_fitness,
             was_away=event.host != self.me and (has_timed_out or self._paused_at >= began_at),
         )
         if self._last.position is not None:
@@ -232,6 +234,8 @@ class HostChanges:
         names = () if mine else (change.target,)
         if change.source == change.target:
             return Announcement(message, names)
+        if change.is_for_fitness:
+            return Announcement(f"A fitter computer took over. {message}", names)
         verb = CAUSE_VERBS[change.cause]
         if change.old_host == self.me:
             return Announcement(f"You {verb}. {message}", names)

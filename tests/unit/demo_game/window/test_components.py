@@ -359,6 +359,14 @@ def test_banner_refers_to_the_local_player_as_you() -> None:
     assert told == "You handed over. Ada is now the host (84 ms). No dice were rerolled."
 
 
+def test_banner_explains_a_handover_for_fitness() -> None:
+    story, (before, after) = HostChanges(member_id(1)), before_and_after()
+    story.on_table(before, 9.0)
+    story.on_event(failover.events.mark_for_fitness(host_changed(cause="handed over"), True), before, 10.0)
+    story.on_table(after, 10.01)
+    assert story.announcement(story.recent[-1], after).text.startswith("A fitter computer took over. Ada is now")
+
+
 def test_short_lived_host_is_not_shown_as_the_new_host() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     story.me = member_id(2)
