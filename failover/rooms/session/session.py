@@ -162,7 +162,7 @@ class Session:
 
     async def _run(self, task_status: trio.TaskStatus[None]) -> None:
         log_filter.filter_below(trio.lowlevel.current_task())
-        reason = "The room was closed."
+        reason = "You disconnected from the room."
         try:
             await self._run_members(task_status)
             if not self._close_requested.is_set():
