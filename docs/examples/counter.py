@@ -1,4 +1,5 @@
 import sys
+from pathlib import Path
 
 import trio
 
@@ -29,13 +30,23 @@ class Counter:
 
 
 async def main(storage: str, ticket: str | None = None) -> None:
-    async with failover.open_member(Counter(), storage=storage, ticket=ticket, create=ticket is None) as member:
+    async with failover.open_member(
+        Counter(), storage=storage, name=Path(storage).stem, ticket=ticket, create=ticket is None
+    ) as member:
         if ticket is None:
             print(await member.invite(uses=8), flush=True)
         for _ in range(100):
+            for event in member.poll():
+                if isinstance(event, failover.HostChanged):
+                    print(event.name, "hosts", flush=True)
             total = await member.request(b"one more")  # applied exactly once, even across a host migration
             print(total.decode(), flush=True)
             await trio.sleep(1)
 
 
-trio.run(lambda: main(*sys.argv[1:]))
+if len(sys.argv) not in (2, 3) or sys.argv[1].startswith("failover1-"):
+    sys.exit("Usage: python counter.py FILE [TICKET]")
+try:
+    trio.run(lambda: main(*sys.argv[1:]))
+except (failover.FailoverError, KeyboardInterrupt) as error:  # such as a mistyped ticket
+    sys.exit(str(error) or "Stopped.")

@@ -62,4 +62,9 @@ async def main(port):
 
 
 if __name__ == "__main__":
-    trio.run(main, int(sys.argv[1]))
+    if len(sys.argv) != 2 or not sys.argv[1].isdecimal():
+        sys.exit("Usage: python service.py PORT")
+    try:
+        trio.run(main, int(sys.argv[1]))
+    except (failover.FailoverError, KeyboardInterrupt) as error:  # such as a port that is in use
+        sys.exit(str(error) or "Stopped.")

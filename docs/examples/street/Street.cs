@@ -53,6 +53,8 @@ class Street : SidecarGame
 
     public override void OnMessage(Map message)
     {
+        if (message.Get<string>("type") == "host_changed" && message.Get<string>("reason") == "founded")
+            Console.WriteLine($"{message["name"]} hosts");
         if (message.Get<string>("type") == "host_changed" && message.Get<string>("reason") != "founded")
             Console.WriteLine($"{message["name"]} hosts: {Ms(message["silence_ms"]) + Ms(message["election_ms"]):0} ms");
     }
@@ -101,7 +103,7 @@ class Street : SidecarGame
             pending = game.Step(key == "a" ? -1 : key == "d" ? 1 : 0);
             game.Show();
         }
-        if (pending.IsFaulted) Console.Error.WriteLine(pending.Exception.InnerException);
+        if (pending.IsFaulted) Console.Error.WriteLine(pending.Exception.InnerException.Message);
         game.Close();
     }
 }

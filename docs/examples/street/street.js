@@ -43,6 +43,7 @@ class Street extends Base {
   // --- display ---
 
   onMessage(message) {
+    if (message.type === "host_changed" && message.reason === "founded") this.print(`${message.name} hosts`);
     if (message.type === "host_changed" && message.reason !== "founded") {
       this.print(`${message.name} hosts: ${Math.round(message.silence_ms + message.election_ms)} ms`);
     }
@@ -82,4 +83,9 @@ async function main(args) {
   game.close();
 }
 
-if (typeof require !== "undefined") main(process.argv.slice(2));
+if (typeof require !== "undefined") {
+  main(process.argv.slice(2)).catch((error) => {
+    console.error(error.message); // such as a mistyped ticket
+    process.exit(1);
+  });
+}

@@ -9,6 +9,7 @@ other languages can join the same session.
 import asyncio
 import random
 import sys
+import threading
 import time
 
 from failover_client import SidecarError, SidecarGame
@@ -50,7 +51,11 @@ class Street(SidecarGame):
     # --- display ---
 
     def on_message(self, message):
-        if message["type"] == "host_changed" and message["reason"] != "founded":
+        if message["type"] != "host_changed":
+            return
+        if message["reason"] == "founded":
+            print(f"{message['name']} hosts", flush=True)
+        else:
             duration_ms = message["silence_ms"] + message["election_ms"]
             print(f"{message['name']} hosts: {duration_ms:.0f} ms", flush=True)
 
@@ -70,8 +75,21 @@ class Street(SidecarGame):
         print(f"{answer}, {elapsed_ms:.0f} ms", flush=True)
 
 
-async def main(*arguments):
-    game = Street()
+def read_keyboard():
+    """Return a queue of the typed lines, which ends with "". `asyncio.to_thread` would block Ctrl+C."""
+    loop = asyncio.get_running_loop()
+    lines = asyncio.Queue()
+
+    def read():
+        for line in sys.stdin:
+            loop.call_soon_threadsafe(lines.put_nowait, line)
+        loop.call_soon_threadsafe(lines.put_nowait, "")
+
+    threading.Thread(target=read, daemon=True).start()
+    return lines
+
+
+async def play(game, arguments):
     sidecar_arguments = [each for each in arguments if each != "--bot"]
     await game.start(*sidecar_arguments)
     await game.request({"name": game.name})
@@ -81,10 +99,21 @@ async def main(*arguments):
         while True:
             await game.step(random.choice((-1, 1)))
             await asyncio.sleep(0.02)
-    while key := await asyncio.to_thread(sys.stdin.readline):
+    lines = read_keyboard()
+    while key := await lines.get():
         await game.step(DIRECTIONS.get(key.strip(), 0))
         game.show()
-    await game.close()
 
 
-asyncio.run(main(*sys.argv[1:]))
+async def main(*arguments):
+    game = Street()
+    try:
+        await play(game, arguments)
+    finally:
+        await game.close()
+
+
+try:
+    asyncio.run(main(*sys.argv[1:]))
+except (SidecarError, KeyboardInterrupt) as error:  # such as a mistyped ticket
+    sys.exit(str(error) or "Stopped.")

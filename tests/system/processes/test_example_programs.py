@@ -50,9 +50,10 @@ def test_the_counter_keeps_counting_when_the_host_is_killed(tmp_path, observer):
         counters.start(str(tmp_path / "b.db"), ticket)
         counters.start(str(tmp_path / "c.db"), ticket)
         observer.wait_for_host()
-        _, before = counters.wait_for(lambda number, line: number == 2)
+        counters.wait_for(lambda number, line: number == 2 and line == "a hosts")
+        _, before = counters.wait_for(lambda number, line: number == 2 and line.isdecimal())
         counters.running[0].kill()
-        counters.wait_for(lambda number, line: number == 1 and int(line) > int(before) + 6)
+        counters.wait_for(lambda number, line: number == 1 and line.isdecimal() and int(line) > int(before) + 6)
 
 
 def test_the_web_service_fails_over_and_keeps_its_visitor_count(tmp_path, monkeypatch, observer):

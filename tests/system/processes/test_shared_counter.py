@@ -37,7 +37,8 @@ def test_the_example_counts_and_resumes_where_it_stopped(tmp_path, script):
         command = [sys.executable, "-W", "error", str(script), str(tmp_path / "counter.db")]
         done = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
         assert done.returncode == 0, done.stderr
-        ticket, *numbers = done.stdout.split()
+        ticket, *numbers = done.stdout.splitlines()
+        numbers.remove("counter hosts")
         assert ticket.startswith("failover1-")
         assert numbers == [str(number) for number in range(first, first + 10)]
 

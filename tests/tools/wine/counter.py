@@ -106,8 +106,9 @@ class _Cluster:
 
 
 def _counter_program() -> str:
-    """Return the example, changed only to keep counting however slowly the members start."""
+    """Return the example, changed to keep counting however slowly the members start."""
     source = (ROOT / "docs" / "examples" / "shared_counter.py").read_text(encoding="utf-8")
+    source = source.replace("game.member.poll()", "[]")  # counter_member.py needs every event
     return source.replace("range(100)", "range(100_000)")
 
 
