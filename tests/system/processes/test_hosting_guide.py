@@ -44,7 +44,7 @@ def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_i
             other_program.bind(("127.0.0.1", port))
             game.start("Ada")
             code = game.expect(0, r"Code: (\S+)")[1]
-            game.expect(0, "cannot run the server: .* in use")
+            game.expect(0, "cannot run the server: another program is using its port")
         game.start("Ben", code)
         for number in game.running:
             game.expect(number, "Gold: 5")
