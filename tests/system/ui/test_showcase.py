@@ -9,12 +9,14 @@ import struct
 import subprocess
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
+from tests.system.ui.support import screen
 from tests.system.ui.support.screen import Display
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
@@ -116,6 +118,28 @@ def test_stopping_the_showcase_early_leaves_no_processes_or_windows(
     assert show.returncode == 1 and "stopped early" in errors and "Traceback" not in errors
     assert json.loads(out)["kills"] == []
     assert not players_in(tmp_path) and not windows(display)
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("blank_windows")
+def test_on_a_small_screen_the_overview_returns_to_the_front(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(screen, "WIDTH", 1280)
+    monkeypatch.setattr(screen, "HEIGHT", 800)
+    with closing(Display()) as display:
+        show = start(display, tmp_path, "--players", "3", "--kills", "50")
+
+        def is_in_front() -> bool:
+            title = display.run("xdotool", "getactivewindow", "getwindowname")
+            return "showcase" in title and len(windows(display)) == 2
+
+        try:
+            wait_for(lambda: len(windows(display)) == 2, "the overview and one player")
+            wait_for(lambda: len(windows(display)) == 1, "that player to be killed")
+            wait_for(lambda: len(windows(display)) == 2, "its new window")
+            wait_for(is_in_front, "the overview in front")
+        finally:
+            show.terminate()
+            show.communicate(timeout=DEADLINE_S)
 
 
 def test_unusable_display_gives_a_one_line_error(display: Display, tmp_path: Path) -> None:
