@@ -287,10 +287,8 @@ def hide_technical_warnings() -> None:
 
 
 def _concerns_player(record: logging.LogRecord) -> bool:
-    from failover.logs import is_for_players  # noqa: PLC0415 - a top-level import would delay the window
-
     is_library_warning = record.name.startswith("failover") and record.levelno == logging.WARNING
-    return not is_library_warning or bool(record.exc_info) or is_for_players(record)
+    return not is_library_warning or bool(record.exc_info) or hasattr(record, "is_for_players")
 
 
 def window_settings(options: dict[str, Any]) -> DisplayOptions:
