@@ -288,6 +288,10 @@ class OutOfSync:
         return "The players' games differ. Every player should update the game."
 
 
+CLOSED_BY_PLAYER = "The room was closed."
+"""Programs compare `RoomClosed.reason` with this text to tell their own `close` from a kick, so it is fixed."""
+
+
 @dataclass(frozen=True)
 class RoomClosed:
     """This player is no longer in the room, for example after being kicked. No further events follow."""
@@ -296,6 +300,8 @@ class RoomClosed:
     """A sentence on why this player is no longer in the room, which may go on for the others."""
 
     def __str__(self) -> str:
+        if self.reason == CLOSED_BY_PLAYER:
+            return "You disconnected from the room."
         return self.reason
 
 

@@ -14,7 +14,7 @@ import failover
 from failover import Member, Superseded
 from failover.logs import player_logger
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
-from failover.rooms.events import MoveRejected
+from failover.rooms.events import CLOSED_BY_PLAYER, MoveRejected
 from failover.rooms.game import has_guests
 from failover.rooms.player.link import Link
 from failover.rooms.player.outbox import Call
@@ -162,7 +162,7 @@ class Session:
 
     async def _run(self, task_status: trio.TaskStatus[None]) -> None:
         log_filter.filter_below(trio.lowlevel.current_task())
-        reason = "You disconnected from the room."
+        reason = CLOSED_BY_PLAYER
         try:
             await self._run_members(task_status)
             if not self._close_requested.is_set():
