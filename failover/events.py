@@ -83,7 +83,8 @@ class BecomeHost(_Event):
 class StopHost(_MigrationEvent):
     """This member is no longer the host.
 
-    The `Host` object that was passed to the server function can no longer be used.
+    The `Host` object that was passed to the server function can no longer be used. See `HostChanged` for
+    `is_for_fitness`.
     """
 
     epoch: Epoch
@@ -114,7 +115,10 @@ class StopHost(_MigrationEvent):
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class HostChanged(_MigrationEvent):
-    """A member, possibly this one, has become the host. Durations are measured on this member's clock."""
+    """A member, possibly this one, has become the host. Durations are measured on this member's clock.
+
+    The property `is_for_fitness` is True if the old host handed over by itself to a much fitter computer.
+    """
 
     host: MemberId
     """The id of the new host."""

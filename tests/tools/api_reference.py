@@ -58,7 +58,7 @@ PAGES = {
     "rooms": Page(
         "failover.rooms",
         "Everything that a game with a lobby, seats and timers needs. Start with the"
-        " [tutorial](../../rooms/tutorial.md). The package also exports `FailoverError`.",
+        " [tutorial](../../rooms/tutorial.md). The package also exports `FailoverError` and `Computer`.",
         "Game move lobby_move tick timer action Action adapter transient stored static room_clock"
         " InvalidMove GameContext Player RoomHost create_room join_room"
         " resume_room open_room list_rooms saved_rooms SavedRoom Room Reply StateChanged PhaseChanged GameEvent"
@@ -173,7 +173,7 @@ class Reference:
                 name for page, about in PAGES.items() if about.package == each.path for name in self.items[page]
             }
             if each.path == "failover.rooms":
-                placed.add("FailoverError")  # it is described with the other errors
+                placed |= {"FailoverError", "Computer"}  # these are described with the errors and with hosting
             missing = {str(name).strip("'") for name in each.exports or ()} - OLD_NAMES ^ placed
             assert not missing, f"{each.path}: tests/tools/api_reference.py has no page for {sorted(missing)}"
 
