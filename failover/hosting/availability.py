@@ -25,6 +25,8 @@ AVOID_S = 300.0
 """For how long it remains the last choice, whatever its fitness."""
 PROMOTION_S = 45.0
 """How long it keeps the role for a learner that could serve. This exceeds `Timing.swap_dwell_s`."""
+LATE_POLL_S = 0.75
+"""After this long without a poll, other programs go first in an election, unless such gaps are usual."""
 PROBLEM_SIZE_MAX = 400
 _NOT_POLLING = "the game is not responding"
 _RECOVERED = b"\0"
@@ -41,6 +43,7 @@ class Availability:
         self._poll_timeout_s = poll_timeout_s
         self._polls = 0
         self._idle_s = 0.0
+        self._previous_idle_s = 0.0
         self._has_lost_role = False
         """Whether the current gap between two polls has cost this program the role."""
         self._resigned: Period | None = None
@@ -72,11 +75,13 @@ class Availability:
             link.notifier.notify()  # a program that is waiting for events polls again, unless its loop is blocked
         else:
             self._polls = link.notifier.polls
+            self._previous_idle_s = self._idle_s
             self._idle_s = 0.0
             if self._has_lost_role:  # a server that is slow to start would otherwise never get to run anywhere
                 self._has_lost_role = False
                 self._poll_timeout_s *= 2
-        if self.is_last_choice:
+        is_late = self._idle_s >= LATE_POLL_S + self._previous_idle_s
+        if self.is_last_choice or is_late:
             MemberInternals(member).avoid_hosting(4 * STEP_S)
         self._publish(link)
 

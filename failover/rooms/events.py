@@ -10,7 +10,7 @@ from failover.node.recovery.interruption import describe_unverified
 
 
 class _Rewordable:
-    """An event whose sentence can depend on the player who receives it, while its fields do not."""
+    """An event whose sentence can depend on circumstances that its fields do not show."""
 
     _text = ""
 
@@ -159,18 +159,14 @@ class RulesFailed:
 
 
 @dataclass(frozen=True)
-class HostMigrated:
+class HostMigrated(_Rewordable):
     """Another computer has taken over as the host. The game continues, and no action is needed."""
 
     name: str
     """The name of the player whose computer is now the host."""
-    is_for_fitness: bool = field(default=False, compare=False, repr=False)
-    """Whether the previous host handed over by itself, because that computer has a much higher fitness score."""
 
     def __str__(self) -> str:
-        if self.is_for_fitness:
-            return f"{self.name} is now the host, because that computer is better suited."
-        return f"{self.name} is now the host."
+        return self._text or f"{self.name} is now the host."
 
 
 @dataclass(frozen=True)

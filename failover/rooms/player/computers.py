@@ -38,13 +38,14 @@ def list_computers(link: Link) -> tuple[Computer, ...]:
     host = link.connectivity.host
     computers = []
     for member_id, person in _people_at_computers(link).items():
+        is_connected = person.is_connected and not _is_missing(person, link)
         computer = Computer(
             fingerprint(member_id),
             person.name,
-            person.is_connected,
+            is_connected,
             is_host=host is not None and host.host == member_id,
-            fitness=scores.get(member_id, 0) if person.is_connected else 0,
-            ping_ms=pings_ms.get(member_id) if person.is_connected else None,
+            fitness=scores.get(member_id, 0) if is_connected else 0,
+            ping_ms=pings_ms.get(member_id) if is_connected else None,
         )
         computers.append(computer)
     return tuple(computers)
@@ -61,6 +62,14 @@ def next_host_name(link: Link) -> str:
         if voter != host.host and voter in people and people[voter].is_connected:
             return people[voter].name
     return ""
+
+
+def _is_missing(person: Player, link: Link) -> bool:
+    """The room's state cannot record a disconnection that has cost the quorum, but the pause does."""
+    paused = link.connectivity.paused
+    if paused is None or person.id == link.id:
+        return False
+    return paused.is_offline or person.name in paused.missing
 
 
 def _people_at_computers(link: Link) -> dict[MemberId, Player]:

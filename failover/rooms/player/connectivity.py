@@ -88,8 +88,10 @@ class Connectivity:
         match event:
             case failover.HostChanged():
                 self._latest_host = event
-                if event.cause != "founded":
-                    self._notifier.notify(HostMigrated(event.name, event.is_for_fitness))
+                if event.is_for_fitness:
+                    self._notifier.notify(HostMigrated(event.name)._reword(str(event)))
+                elif event.cause != "founded":
+                    self._notifier.notify(HostMigrated(event.name))
             case failover.StateDiverged() if not self._is_out_of_sync:
                 self._is_out_of_sync = True
                 self._notifier.notify(OutOfSync())

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import trio
 
-from failover import Member, MemberId, NotHost, fingerprint
+from failover import Epoch, HostChanged, Member, MemberId, NotHost, fingerprint
 from failover.node.member_internals import MemberInternals
 from failover.rooms.codes import is_same_name
 from failover.rooms.game import InvalidMove, Player
@@ -15,9 +15,11 @@ from failover.rooms.player.link import Link
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 
+PREPARE_S = 10.0
+"""How long to wait for pending saves. A much later handover would surprise the players."""
 ATTEMPTS_S = 3.0
 """How long to retry. A learner needs a vote first, which usually takes under a second."""
-RETRY_S = 0.1
+RETRY_S = 0.05
 OUTCOME_S = 4.0
 """How long the last attempt may take: twice `Timing.hand_over_s`, and an election if the successor fails."""
 
@@ -27,26 +29,45 @@ async def hand_over(link: Link, target: str | Player | Computer, member: Member[
     epoch = member.epoch
     if epoch is None:
         raise InvalidMove("Only the host can choose another host.")
-    person = _find_successor(member.state.room, target, member.id)
-    successor = MemberId(person.id)
-    if successor == member.id:
+    successor = _find_successor(member.state.room, target, member.id)
+    if successor.id == member.id:
         return
     if link.prepare_handover is not None:
-        await link.prepare_handover(person)
-    with trio.move_on_after(ATTEMPTS_S), MemberInternals(member).nominating(successor):
-        while member.epoch == epoch:
-            with suppress(NotHost):  # it has no vote yet, or is unreachable
-                await member.hand_over(successor)
-            await trio.sleep(RETRY_S)
+        with trio.move_on_after(PREPARE_S) as preparing:
+            await link.prepare_handover(successor)
+        if preparing.cancelled_caught:
+            raise InvalidMove("The latest save has not reached the other players yet. Try again later.")
 
-    def new_host() -> MemberId | None:
+    def new_host() -> HostChanged | None:
         host = link.connectivity.host
-        return host.host if host is not None and host.epoch != epoch else None
+        return host if host is not None and host.epoch != epoch else None
 
-    with trio.move_on_after(OUTCOME_S):
-        await link.notifier.wait_until(new_host)
-    if new_host() != successor:
-        raise InvalidMove(f"{person.name}'s computer did not take over. It may be busy or poorly connected.")
+    if await _transfer(member, epoch, successor):
+        with trio.move_on_after(OUTCOME_S):
+            await link.notifier.wait_until(new_host)
+    host = new_host()
+    if host is None or host.host == member.id:
+        raise InvalidMove(f"{successor.name}'s computer did not take over. It may be busy or poorly connected.")
+    if host.host != successor.id:
+        raise InvalidMove(f"{host.name} became the host before {successor.name} could take over.")
+
+
+async def _transfer(member: Member[RoomView], epoch: Epoch, successor: Player) -> bool:
+    """Keep asking for a leadership transfer, and return whether a change of host may follow."""
+    internals = MemberInternals(member)
+    target = MemberId(successor.id)
+    has_begun = False
+    with trio.move_on_after(ATTEMPTS_S), internals.nominating(target):
+        while member.epoch == epoch:
+            _find_successor(member.state.room, successor, member.id)  # raises if the player has gone meanwhile
+            last_contact = internals.last_contact(target)
+            await trio.sleep(RETRY_S)
+            # A host that has stopped cannot continue, so it must not stop for a computer that has just frozen.
+            if member.epoch == epoch and internals.last_contact(target) > last_contact:
+                with suppress(NotHost):  # the successor has no vote yet
+                    await member.hand_over(target)
+                    has_begun = True
+    return has_begun or member.epoch != epoch
 
 
 def _find_successor(room: RoomState, target: str | Player | Computer, me: bytes) -> Player:

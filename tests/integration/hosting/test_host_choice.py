@@ -72,6 +72,25 @@ async def test_a_handover_to_a_program_that_does_not_poll_is_refused(arena):
     assert not ada.seen(StopHost)
 
 
+async def test_a_handover_does_not_wait_forever_for_a_save(arena):
+    ada, ben = await arena.gather(2)
+    ben.laptop.disk.fill()
+    ada.save("stuck")
+    with trio.fail_after(30), pytest.raises(InvalidMove, match="The latest save has not reached"):
+        await ada.hosting.hand_over("Ben")
+    ben.laptop.disk.repair()
+
+
+async def test_a_fitter_program_that_has_just_stopped_polling_is_passed_over(arena):
+    ada, ben = await arena.gather(2, fitness=lambda: 240)
+    cyn = await arena.open("Cyn", ada.hosting.code, fitness=lambda: 20)
+    await trio.sleep(3)
+    ben.is_polling = False
+    await trio.sleep(1)
+    arena.air.lose(ada.address)
+    await host_among(cyn, seconds=1.5)
+
+
 async def test_a_handover_for_fitness_says_so_on_every_computer(arena, caplog):
     caplog.set_level(logging.INFO, "failover")
     ada, ben = await arena.gather(2, fitness=lambda: 20)

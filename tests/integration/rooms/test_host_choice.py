@@ -6,7 +6,6 @@ import pytest
 import trio
 
 from failover.rooms import HostMigrated, InvalidMove, MoveRejected
-from tests.support.waiting import until
 from tests.unit.rooms.support.games import Diary
 
 
@@ -51,9 +50,8 @@ async def test_an_impossible_handover_is_explained(party):
     await ada.room.add_bot("Rob")
     await ada.room.start()
     cyn.turn_wifi_off()
-    await trio.sleep(1.2)
+    await trio.sleep(5)
     attempts = [
-        (ada, "Cyn", "Cyn's computer did not take over. It may be busy or poorly connected."),
         (ada, "Cyn", "Cyn is disconnected, and cannot host."),
         (ada, "Rob", "Rob is a bot, and cannot host."),
         (ada, "Zoe", "There is no player named 'Zoe'."),
@@ -73,12 +71,30 @@ async def test_an_impossible_handover_is_explained(party):
     ]
 
 
-async def test_the_game_continues_if_the_named_player_fails_during_the_handover(party):
+async def test_the_host_stays_if_the_named_player_has_just_failed(party):
     ada, ben, cyn = await party.match()
     cyn.turn_wifi_off()
     with pytest.raises(InvalidMove, match="Cyn's computer did not take over"):
         await ada.room.hand_over("Cyn")
-    await until(lambda: ada.room.is_host or ben.room.is_host, 0.1)
+    assert ada.room.is_host
+    assert not ben.seen(HostMigrated)
+
+
+async def test_the_second_of_two_handovers_learns_who_took_over(party):
+    ada, *_ = await party.match(Large, ("Ada", "Ben", "Cyn", "Dev"))
+    ada.room.hand_over("Ben")
+    ada.room.hand_over("Dev")
+    await trio.sleep(2)
+    (rejection,) = ada.seen(MoveRejected)
+    assert rejection.reason.startswith(f"{ada.room.host_name} became the host before ")
+
+
+async def test_a_computer_that_the_game_is_waiting_for_is_listed_as_disconnected(party):
+    ada, ben = await party.match(names=("Ada", "Ben"))
+    ben.turn_wifi_off()
+    await trio.sleep(10)
+    assert [(each.is_connected, each.ping_ms) for each in ada.room.computers] == [(True, 0), (False, None)]
+    assert [each.is_connected for each in ben.room.computers] == [False, True]
 
 
 async def test_a_room_announces_the_next_host_and_a_handover_for_fitness(party):
