@@ -21,5 +21,6 @@ def guess_with(*attributes: str, before_closing: str = "") -> str:
     program = GUESS
     for line in attributes:
         program = program.replace("    min_players", f"    {line}\n    min_players")
-    body, call = program.rsplit("\n\n\n", 1)
-    return "\n".join([body, textwrap.indent(before_closing, " " * 8), call])
+    closing = "    room.close()\n"
+    assert program.count(closing) == 1
+    return program.replace(closing, f"{textwrap.indent(before_closing, '    ')}\n{closing}")
