@@ -69,7 +69,7 @@ SAMPLES = {
     "cards": Sample("cards/window.py", has_window=True, ready="r", started=" turn: "),
 }
 TAKING_TURNS = ("tic-tac-toe", "cards")
-"""Only one of two players can move in these games, so their copies never conflict."""
+"""Only one of the two players can move in these games, so the test cannot split them."""
 
 
 def samples(*in_ci):
@@ -129,6 +129,13 @@ class Table(ExitStack):
         player.type(answer.lower())
         return since
 
+    def quit(self, player):
+        if self.sample.has_window:
+            player.type("close")
+            assert player.process.wait(DEADLINE_S) == 0, player.output
+        else:
+            interrupt(player)
+
     def move(self, player):
         since = len(player.output)
         if self.sample.move:
@@ -164,7 +171,7 @@ def table(open_lan, tmp_path, name):
 def test_a_player_resumes_alone_and_can_end_the_split_that_follows(table, name, observer, relaxed_timing):
     ada, ben = table.gather()
     observer.wait_for_host(voters=2)
-    interrupt(ada)
+    table.quit(ada)
     expect_host(ben, "Ben")
     if name not in TAKING_TURNS:
         table.move(ben)
@@ -184,8 +191,8 @@ def test_a_player_resumes_alone_and_can_end_the_split_that_follows(table, name, 
     ada.expect("The game has split")
     table.choose(ada, "Keep this game")
     expect_host(ben, "Ada", since=table.choose(ben, "Join the other game"))
-    interrupt(ben)
-    interrupt(ada)
+    table.quit(ben)
+    table.quit(ada)
 
 
 @pytest.mark.long

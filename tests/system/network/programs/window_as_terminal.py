@@ -3,6 +3,7 @@
 python window_as_terminal.py SCRIPT ARGUMENTS...
 
 A window does not show when a move or a save has been committed, so this program also prints "Confirmed".
+The line "close" closes the window.
 """
 
 import itertools
@@ -56,7 +57,10 @@ def reporting(method, every):
 
 def press_keys():
     for line in sys.stdin:
-        pygame.event.post(pygame.event.Event(pygame.KEYDOWN, key=pygame.key.key_code(line.strip())))
+        if line == "close\n":
+            pygame.event.post(pygame.event.Event(pygame.QUIT))
+        else:
+            pygame.event.post(pygame.event.Event(pygame.KEYDOWN, key=pygame.key.key_code(line.strip())))
 
 
 if folder.name == "bumpers":
