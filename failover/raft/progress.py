@@ -192,8 +192,8 @@ class Progress:
         return self.sending is REPLICATE and self.match_index + CAUGHT_UP_ENTRIES > last_index
 
     def is_close(self, last_index: LogIndex) -> bool:
-        """Like `is_caught_up`, but also True while the leader is retransmitting after a brief loss."""
-        if self.sending is PROBE and self.match_index and not self.is_unresponsive:
+        """Like `is_caught_up`, but also True while the leader is retransmitting after a loss."""
+        if self.sending is PROBE and self.match_index:
             return self.match_index + CAUGHT_UP_ENTRIES > last_index
         return self.is_caught_up(last_index)
 

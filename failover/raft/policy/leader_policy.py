@@ -354,11 +354,10 @@ class LeaderPolicy:
     def can_commit_without_disk(self, durable_index: LogIndex, now: float) -> bool:
         """Return whether transferring leadership would help while this leader's disk is stalled.
 
-        This leader has stored its log only up to `durable_index`. A transfer helps if the best successor has
+        This leader has stored its log only up to `durable_index`. A transfer helps if a successor has
         stored more, and if the other voters can elect a leader without this member.
         """
-        target = self.best(self.successors(now), now)
-        is_ahead = target is not None and self._progress[target].match_index > durable_index
+        is_ahead = any(self._progress[each].match_index > durable_index for each in self.successors(now))
         return is_ahead and self.others_can_elect(now)
 
     def _is_staying(self, member: MemberId, now: float) -> bool:

@@ -129,6 +129,15 @@ def test_a_quitting_host_waits_for_the_fittest_voter():
     assert later_hosts(cluster) == [B]
 
 
+def test_a_quitting_host_waits_for_the_fittest_voter_after_several_lost_retransmissions():
+    cluster = game(240, 20)
+    commit_without(cluster, B)
+    cluster.until(lambda: cluster[A].core._leader_role.replication.progress[B].is_unresponsive)
+    quit_while_b_is_behind(cluster)
+    cluster.cut.clear()
+    assert later_hosts(cluster) == [B]
+
+
 def test_a_quitting_host_waits_only_briefly_for_an_unresponsive_voter():
     cluster = game(240, 20)
     quit_while_b_is_behind(cluster)
