@@ -25,6 +25,7 @@ import cbor2
 from failover import MalformedBytes
 from failover.machines.coding import REFUSED_TAGS
 from failover.rooms.failures import describe, is_interruption
+from failover.rooms.values import interruptible
 from failover.rooms.values.adapting import Adapter
 from failover.rooms.values.bulk import bulk_converter, has_slots
 from failover.rooms.values.labels import labeled
@@ -213,7 +214,7 @@ def _thaw(data: Any, sequence: type) -> Any:
 
 def encode(data: object) -> bytes:
     """Encode plain data as CBOR."""
-    return cbor2.dumps(data)
+    return interruptible.dumps(data)
 
 
 def decode_untrusted(data: bytes) -> Any:
