@@ -98,8 +98,8 @@ async def main(name: str, code: str | None = None) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3) or "-" in sys.argv[1]:  # a code in place of the name
-        sys.exit("Usage: python quiz.py NAME [CODE], with no hyphen in NAME")
+    if len(sys.argv) not in (2, 3):
+        sys.exit("Usage: python quiz.py NAME [CODE]")
     try:
         asyncio.run(main(*sys.argv[1:]))
     except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code

@@ -35,6 +35,12 @@ def is_ticket(code: str) -> bool:
     return key_of(code).startswith(TICKET_PREFIX)
 
 
+def looks_like_code(name: str) -> bool:
+    """Return whether a name is probably a short code. "Anna-Lena" has the same shape, but is not."""
+    has_shape = re.fullmatch(r"[0-9A-Za-z]{4}(-[0-9A-Za-z]{4}){1,2}", name) is not None
+    return has_shape and (name.isupper() or any(map(str.isdigit, name)))
+
+
 def is_same_name(one: str, other: str) -> bool:
     """Return whether two names differ only in case, surrounding spaces and Unicode normalization."""
     return _folded(one) == _folded(other)

@@ -13,8 +13,10 @@ import trio
 
 import failover
 from failover import ListedGame, UsageError
+from failover.logs import player_logger
 from failover.node.runtime.loop_thread import LoopThread
 from failover.rooms import tryout
+from failover.rooms.codes import looks_like_code
 from failover.rooms.game import Game, Live, Lobby, Player
 from failover.rooms.reply import CALLBACK_WORKER, is_in_trio
 from failover.rooms.room import Room, View
@@ -26,6 +28,8 @@ from failover.rooms.session.session import Session, open_session
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import guarded_output
 from failover.rooms.threads.worker import Worker
+
+log = player_logger()
 
 CALLBACK_EXIT_TIMEOUT_S = 5.0
 """How long the program's exit waits for a callback, which may be waiting for a window that no longer exists."""
@@ -197,6 +201,8 @@ def room_options(
         raise UsageError(f"code must be a room's code or ticket, a saved room, or None, got {target!r}")
     if isinstance(target, SavedRoom):
         name = target.name
+    if target is None and looks_like_code(str(name)):
+        log.warning("starting a new game as a player named %s; to join a game, give your name and the code", name)
     return RoomOptions(
         schema=schema,
         target=target,

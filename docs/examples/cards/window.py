@@ -144,8 +144,8 @@ def main(name: str, code: str = "") -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3) or "-" in sys.argv[1]:  # a code in place of the name
-        sys.exit("Usage: python window.py NAME [CODE], with no hyphen in NAME")
+    if len(sys.argv) not in (2, 3):
+        sys.exit("Usage: python window.py NAME [CODE]")
     try:
         main(*sys.argv[1:])
     except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code

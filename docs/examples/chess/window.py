@@ -325,8 +325,6 @@ def main() -> None:
     parser.add_argument("code", nargs="?")
     parser.add_argument("--watch", action="store_true", help="enter without taking a seat")
     arguments = parser.parse_args()
-    if "-" in arguments.name:  # a code in place of the name
-        sys.exit("Usage: python window.py NAME [CODE], with no hyphen in NAME")
     room = enter_room(arguments.name, arguments.code, plays=not arguments.watch)
     with room:
         print("Room code:", room.code or "none until the others are back")

@@ -155,8 +155,8 @@ async def main(name: str, port: str, code: str | None = None) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (3, 4) or not sys.argv[2].isdecimal() or "-" in sys.argv[1]:
-        sys.exit("Usage: python hosted.py NAME PORT [CODE], with no hyphen in NAME")
+    if len(sys.argv) not in (3, 4) or not sys.argv[2].isdecimal():
+        sys.exit("Usage: python hosted.py NAME PORT [CODE]")
     try:
         asyncio.run(main(*sys.argv[1:]))
     except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code

@@ -46,3 +46,10 @@ async def test_a_namesake_is_not_mistaken_for_the_reader(party, tmp_path, monkey
         assert laptop.seen(PlayerChanged)[-1] == PlayerChanged("disconnected", "Ada", 2)
     assert texts(ada, PlayerChanged)[-1] == "Another player named Ada disconnected."
     assert texts(ben, PlayerChanged)[-1] == "Ada disconnected."
+
+
+async def test_a_code_in_place_of_a_name_does_not_start_a_new_game_silently(party, caplog):
+    await party.open(Diary, "Anna-Lena")
+    assert not caplog.text
+    await party.open(Diary, "k7qf-3mda")
+    assert "starting a new game as a player named k7qf-3mda; to join" in caplog.text

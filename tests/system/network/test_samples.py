@@ -218,7 +218,7 @@ def test_a_real_time_server_splits_without_any_input(table, observer):
 def test_a_mistake_ends_a_sample_with_one_line(table, relaxed_timing):
     ada = table.start("Ada")
     port = table.sample.port
-    assert "Usage" in only_line(table.run("Ben", table.code, port))
+    assert "Usage" in only_line(table.run("Ben"))
     assert "code" in only_line(table.run("Ben", "Ben", port, table.code[:-1]))
     assert re.search("already|another", only_line(table.start("Ada")))
     interrupt(ada)
