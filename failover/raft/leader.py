@@ -457,7 +457,7 @@ class LeaderRole:
         return True
 
     def _consider_yielding(self, now: float) -> None:
-        """Yield to a fitter voter, keep waiting for one, or go on to become the host."""
+        """Yield to a fitter voter, keep waiting for one, or proceed to become the host."""
         fitter = self.policy.fitter_voters(now) if self.transfer is None else {}
         ready = [voter for voter in fitter if self._can_take_over(voter)]
         target = max(ready, key=lambda voter: fitter[voter], default=None)

@@ -293,7 +293,7 @@ class RoomClosed:
     """This player is no longer in the room, for example after being kicked. No further events follow."""
 
     reason: str
-    """A sentence on why this player is no longer in the room, which may go on for the others."""
+    """A sentence on why this player is no longer in the room, which may continue for the others."""
 
     def __str__(self) -> str:
         if self.reason == CLOSED_BY_PLAYER:

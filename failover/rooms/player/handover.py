@@ -53,7 +53,7 @@ async def hand_over(link: Link, target: str | Player | Computer, member: Member[
 
 
 async def _transfer(member: Member[RoomView], epoch: Epoch, successor: Player) -> bool:
-    """Keep asking for a leadership transfer, and return whether a change of host may follow."""
+    """Keep asking for a leadership transfer, and return whether a host migration may follow."""
     internals = MemberInternals(member)
     target = MemberId(successor.id)
     has_begun = False
