@@ -49,7 +49,7 @@ class OneHost:
         self.world = world
         self.replica, self.machine = world.replica_of_committed()
         self.uncommitted: list[Entry] = []
-        view = SimpleNamespace(term=Term(term), role=Role.LEADER)
+        view = SimpleNamespace(term=Term(term), role=Role.LEADER, fitness_handover=None)
         engine = SimpleNamespace(view=view, lease=(Term(term), float("inf")))
         loop = SimpleNamespace(engine=engine, clock=trio.current_time, propose=self.append)
         loop.send = lambda _, answer: world.later(lambda: world.requests.on_answer(self.me, answer))
