@@ -109,6 +109,9 @@ class Observer:
 
 def _is_running(pid: int) -> bool:
     try:
+        if psutil.LINUX and not Path("/proc/self").exists():  # psutil finds no process while /proc is hidden
+            os.kill(pid, 0)
+            return True
         return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
-    except psutil.NoSuchProcess:
+    except (psutil.NoSuchProcess, ProcessLookupError):
         return False

@@ -1,8 +1,10 @@
 """The programs of the README and its guides survive a killed host on any system. The Wine tests run this file."""
 
 import json
+import os
 import re
 import shutil
+import signal
 from contextlib import closing
 
 import psutil
@@ -24,7 +26,7 @@ PROBE = ROOT / "tests/system/processes/programs/probed_bumpers.py"
 def kill_host(games, observer):
     """Return the survivors' numbers. On Windows, the host is a child of the launcher that the test has started."""
     host = observer.wait_for_host()
-    psutil.Process(host.pid).kill()
+    os.kill(host.pid, signal.SIGTERM if psutil.WINDOWS else signal.SIGKILL)
     games.running[NAMES.index(host.name)].wait()
     return [number for number, name in enumerate(NAMES) if name != host.name]
 
