@@ -25,23 +25,21 @@ from tests.tools.benchmarks import (
     full_machines,
     guests,
     http_load,
-    lane,
     long_loop,
     loop,
     net_cost,
     objects,
-    packed,
     profiling,
     real_time,
     relay_capacity,
     report,
     restart,
+    room_overhead,
     rooms,
     scale,
     sidecar_load,
     simulator,
     speed,
-    startup,
 )
 from tests.tools.benchmarks.bench import Bench, Sizes
 from tests.tools.benchmarks.report import Row
@@ -53,6 +51,8 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "throughput": speed.throughput,
     "request": speed.requests,
     "rooms": rooms.rooms,
+    "idle-room": room_overhead.idle_room,
+    "small-tick": room_overhead.small_tick,
     "objects": objects.objects,
     "real-time": real_time.real_time,
     "loop": loop.loop,
@@ -65,8 +65,6 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "hand-over": changes.hand_overs,
     "idle": cost.idle,
     "ten": cost.ten,
-    "startup": startup.startups,
-    "lane": lane.lane,
     "newcomer": cost.newcomer,
     "restart": restart.restarts,
     "memory": cost.memory,
@@ -78,7 +76,6 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "simulator": simulator.simulators,
     "http": http_load.http,
     "sidecar": sidecar_load.sidecar,
-    "packed": packed.starts,
     "full-machines": full_machines.full_machines,
 }
 COMPARABLE = (
@@ -86,17 +83,29 @@ COMPARABLE = (
     "throughput",
     "request",
     "rooms",
+    "idle-room",
+    "small-tick",
     "guests",
     "departures",
     "survivor",
     "hand-over",
     "idle",
     "ten",
-    "startup",
     "newcomer",
     "http",
 )
 """The benchmarks that can run on a baseline revision. Some of them need release 0.3.0 or later."""
+PROFILES: dict[str, Callable[[Bench], str]] = {
+    "commit": profiling.profile,
+    "idle-room": lambda bench: room_overhead.profile(bench, "idle"),
+    "small-tick": lambda bench: room_overhead.profile(bench, "ticking"),
+}
+
+
+def _profile(names: tuple[str, ...], bench: Bench) -> str:
+    if not PROFILES.keys() >= set(names):
+        raise click.UsageError(f"--profile works only with {', '.join(PROFILES)}")
+    return "\n".join(PROFILES[name](bench) for name in names)
 
 
 @click.command()
@@ -138,7 +147,7 @@ COMPARABLE = (
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     help="A directory on the disk to measure. Defaults to the system's temporary directory.",
 )
-@click.option("--profile", is_flag=True, help="Profile commits instead of running the benchmarks.")
+@click.option("--profile", is_flag=True, help="Profile `commit`, `idle-room` or `small-tick` instead.")
 def main(
     names: tuple[str, ...],
     json_file: Path | None,
@@ -167,7 +176,7 @@ def main(
     with tempfile.TemporaryDirectory(dir=folder, prefix="benchmarks-") as place:
         bench = Bench(sizes, Path(place), errors.log, with_rival=not no_rival, link=link, scenarios=scenarios)
         if profile:
-            console.print(profiling.profile(bench), markup=False, highlight=False)
+            console.print(_profile(names or ("commit",), bench), markup=False, highlight=False)
             return
         old_root = comparison.extract(baseline, Path(place, "baseline")) if baseline else None
         for repetition in range(repeat):

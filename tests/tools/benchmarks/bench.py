@@ -29,7 +29,6 @@ class Sizes:
     kills: int = 30
     departures: int = 7
     hand_overs: int = 30
-    startups: int = 7
     idle_s: float = 15.0
     paced_s: float = 15.0
     scale_s: float = 8.0
@@ -56,7 +55,6 @@ class Sizes:
             kills=2,
             departures=1,
             hand_overs=2,
-            startups=1,
             idle_s=2.0,
             paced_s=2.0,
             scale_s=1.0,

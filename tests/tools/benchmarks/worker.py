@@ -307,22 +307,6 @@ class Worker:
         pstats.Stats(self.profile, stream=text).strip_dirs().sort_stats(order).print_stats(lines)
         return {"text": text.getvalue()}
 
-    async def do_positions(self, per_s: int, for_s: float) -> dict[str, Any]:
-        """Simulate a game loop that sends a position to the host each frame. The host also broadcasts all
-        positions.
-        """
-        positions: dict[bytes, bytes] = {}
-        heard, ends_at, next_at = 0, time.monotonic() + for_s, time.monotonic()
-        while next_at < ends_at:
-            self.member.send_unreliable(bytes(24))
-            if self.tenure is not None and (host := self.tenure[0]).is_running():
-                positions.update((item.sender, item.body) for item in host.poll_unreliable())
-                host.send_unreliable(b"".join(positions.values()) or b"(none)")
-            heard += len(self.member.poll_unreliable())
-            next_at += 1 / per_s
-            await trio.sleep(max(0.0, next_at - time.monotonic()))
-        return {"heard": heard}
-
     async def do_allocate(self, size: int) -> dict[str, Any]:
         """Allocate `size` bytes, in steps that are short enough for the host to keep its lease."""
         for _ in range(size // ALLOCATION_STEP):
