@@ -66,6 +66,7 @@ class Locator:
         self._networks = Networks()
         self._is_quorum_lost = False
         self._last_contact = -math.inf
+        self._address_lost_at = -math.inf
         self._unusable_since = math.inf
         self._explained: set[str] = set()
 
@@ -98,6 +99,7 @@ class Locator:
             lost = self._networks.direct - networks.direct
             if any(each.version == 4 for _, each in lost) and not self._member.is_host:
                 self._reset()  # the client's socket may be bound to the lost address
+                self._address_lost_at = self._clock()
             self._networks = networks
             self._list_addresses()
             await trio.sleep(NETWORKS_POLL_S)
@@ -110,6 +112,8 @@ class Locator:
             self._reset()
         path = self._internals.path_to(host.host)
         if path is None or now - self._last_contact >= OUTAGE_S or self._internals.host != host.host:
+            return
+        if self._last_contact <= self._address_lost_at:  # the host may have been reachable only from that address
             return
         if not isinstance(path, Address):
             self._on_unusable(host, "can be reached only through a relay, which the game's own sockets cannot use")

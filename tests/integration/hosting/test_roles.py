@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+import pytest
 import trio
 
 from failover import BecomeHost, HostChanged, StopHost
@@ -29,8 +30,11 @@ async def test_every_computer_knows_the_host_and_the_other_computers(arena):
         assert len(program.seen(HostChanged)) == 1
 
 
-async def test_host_changed_is_repeated_once_after_an_outage(arena):
+@pytest.mark.parametrize("delay_s", [0.0, 0.5, 1.0, 1.5])
+async def test_host_changed_is_repeated_once_after_an_outage(arena, delay_s):
+    """The networks are listed every 2 s, so the lost address is noticed before or after the host's silence."""
     _, ben, cyn = await arena.gather(3)
+    await trio.sleep(delay_s)
     ben.laptop.turn_wifi_off()
     await trio.sleep(10)
     assert len(ben.seen(HostChanged)) == 1
