@@ -501,7 +501,7 @@ class Member(Generic[View]):
         loss = self._parts.generations.begin(accept_loss=accept_loss, give_up=give_up)
         with trio.move_on_after(self._settings.request_timeout_s):
             while not self.is_host:
-                await self._lifecycle.changed.park()
+                await self._lifecycle.changed.wait()
                 self._lifecycle.check_open()
         return loss
 

@@ -19,10 +19,11 @@ from typing import NoReturn
 import trio
 
 from failover import Host, NotHost, OutcomeUnknown, UsageError
+from failover.node.runtime.signals import Signal
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import Save
-from failover.rooms.protocol.view import RoomView, Signal
+from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import CALLBACK_WORKER, Reply, trio_caller
 from failover.rooms.threads.worker import Worker
 

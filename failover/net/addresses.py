@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import NamedTuple
 
 from failover.errors import BadAddress, MalformedBytes
@@ -22,6 +23,8 @@ SHORT_ID_SIZE = 12
 The ID is shortened so that a relayed datagram fits in 1,200 bytes.
 """
 LOW_PORT = 1024
+CACHE_SIZE = 512
+"""How many parsed addresses are kept. A member uses the same few throughout, and `ipaddress` is slow."""
 _BROADCAST = ipaddress.ip_address("255.255.255.255")
 
 
@@ -62,6 +65,7 @@ def parse(text: str) -> Address:
         ) from None
 
 
+@lru_cache(maxsize=CACHE_SIZE)
 def ip_of(address: Address) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     """Return the IP address, converting an IPv4-mapped IPv6 address (::ffff:127.0.0.1) to plain IPv4."""
     ip = ipaddress.ip_address(address.ip)
@@ -72,6 +76,7 @@ def _quote(text: str) -> str:
     return repr(text if len(text) <= 60 else text[:57] + "...")
 
 
+@lru_cache(maxsize=CACHE_SIZE)
 def pack(address: Address | None) -> bytes:
     """Encode an address as its family (0 for none, 4 or 6), port (u16) and 4 or 16 IP bytes in network order."""
     if address is None:
@@ -156,6 +161,7 @@ def has_wrong_relay_sender(source: AnyAddress, member: MemberId) -> bool:
     return type(source) is RelayedAddress and source.member != short_id(member)
 
 
+@lru_cache(maxsize=CACHE_SIZE)
 def kind_of(address: AnyAddress | None) -> str:
     """Describe an address for display: "lan", "direct" (over the internet), "relayed", or "" for None."""
     if address is None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+from functools import lru_cache
 from typing import NamedTuple
 
 from failover.errors import BadAddress, MalformedBytes
@@ -67,6 +68,7 @@ def _to_ascii(host: str) -> str:
     return ascii_host
 
 
+@lru_cache(maxsize=addresses.CACHE_SIZE)
 def parse_claimed(text: str) -> Address | HostName | None:
     """Parse an address or a host name from an untrusted source, and return None if it is invalid."""
     try:

@@ -239,6 +239,11 @@ class Peers:
         peer = self._members.get(member)
         return peer.paths.active if peer is not None else None
 
+    def connections(self) -> object:
+        """Return a value that changes when a member connects, disconnects, or changes its path or generation."""
+        members = self._members.values()
+        return [(each.member, each.is_connected, each.paths.active, each.is_foreign) for each in members]
+
     def address_of(self, member: MemberId) -> Address | None:
         """Return a member's current address, or None if there is no path or the path is relayed."""
         active = self.path_to(member)

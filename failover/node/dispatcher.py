@@ -68,7 +68,7 @@ class Dispatcher:
         if before is None or (view.leader, view.term) != (before.leader, before.term):
             parts.requests.set_host(view.host, view.term)
             parts.unreliable.set_leader(view.leader, view.term)
-            parts.lifecycle.changed.unpark_all()
+        parts.lifecycle.notify_status()
         parts.host_changes.on_view(view, previous_contact)
         if before is None or view.membership is not before.membership:
             parts.directory.sync()
@@ -141,12 +141,12 @@ class Dispatcher:
             parts.directory.sync()
             parts.short_codes.refresh_invitation()
             parts.generations.on_applied()
+            parts.lifecycle.notify_status()
             self._report_version()
         if entries[-1].term > parts.host_changes.term and replica.cluster_info is not None:
             parts.host_changes.on_new_term_applied(replica.cluster_info, entries[-1].term)
             parts.meetings.review()
-        if parts.lifecycle.changed:
-            parts.lifecycle.changed.unpark_all()
+        parts.lifecycle.changed.notify()
         return took_s
 
     def _answer(self, caller: Caller, reply: bytes | None) -> None:
@@ -186,7 +186,7 @@ class Dispatcher:
         # In an idle game, no entry follows the snapshot that would report the host.
         if term > parts.host_changes.term and parts.replica.cluster_info is not None:
             parts.host_changes.on_new_term_applied(parts.replica.cluster_info, term)
-        parts.lifecycle.changed.unpark_all()
+        parts.lifecycle.notify_status()
 
     def _report_version(self) -> None:
         cluster_info = self._components.replica.cluster_info

@@ -20,8 +20,10 @@ from failover.net.peer.unreliable_rate import OVERHEAD_SIZE
 from failover.net.peers import Peers
 from failover.net.relay.quotas import Limits
 from failover.node.components import Components
+from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host import Host
 from failover.node.requests.unreliable import Handler
+from failover.node.runtime.signals import Signal
 from failover.raft.core import Core
 from failover.raft.status import CoreStatus, FollowerStatus
 
@@ -41,6 +43,25 @@ class MemberInternals:
 
     def __init__(self, member: _Member) -> None:
         self._parts = member._parts
+
+    @property
+    def status_changed(self) -> Signal:
+        """See `Lifecycle.status_changed`."""
+        return self._parts.lifecycle.status_changed
+
+    @property
+    def changed(self) -> Signal:
+        """See `Lifecycle.changed`."""
+        return self._parts.lifecycle.changed
+
+    @property
+    def storage_error(self) -> str:
+        """See `Status.storage_error`."""
+        return self._parts.lifecycle.storage_error
+
+    def relay_status(self) -> RelayStatus | None:
+        """See `Status.relay`."""
+        return self._parts.relay.status()
 
     @property
     def host(self) -> MemberId | None:
@@ -144,6 +165,11 @@ class HostInternals:
         self._session = host._session
         self._context = host._session.context
         self._engine = self._context.loop.engine
+
+    @property
+    def changed(self) -> Signal:
+        """See `Lifecycle.changed`."""
+        return self._context.lifecycle.changed
 
     @property
     def voters(self) -> frozenset[MemberId]:

@@ -226,7 +226,7 @@ class Node:
             if is_returning and (self.parts.engine.view.quorum_loss or trio.current_time() > until):
                 return  # the application handles this like any other pause
             with trio.move_on_after(FIRST_STATE_POLL_S):
-                await lifecycle.changed.park()
+                await lifecycle.changed.wait()
             if replica.applied_index > applied or self.parts.loop.with_peers(lambda peers, _: peers.is_receiving):
                 until, applied = trio.current_time() + FIRST_STATE_S, replica.applied_index
             elif trio.current_time() > until and not is_returning:
@@ -331,4 +331,4 @@ class Node:
                 if not loop.command(partial(Core.advance_leaving, is_overdue=is_overdue)):
                     return
                 with trio.move_on_after(RETRY_S):
-                    await lifecycle.changed.park()
+                    await lifecycle.changed.wait()

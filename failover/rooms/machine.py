@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from failover import Context, MalformedBytes, WrongVersion
+from failover.node.runtime.signals import Signal
 from failover.rooms.codes import is_same_name
 from failover.rooms.legacy import snapshots as legacy_snapshots
 from failover.rooms.legacy.referee import LegacyReferee
@@ -31,7 +32,7 @@ from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.play import count_accepted, holds_move, is_play
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import CHANGES_VERSION, NEWEST_VERSION, PROTOCOL_VERSION, version_refusal
-from failover.rooms.protocol.view import RoomView, Signal
+from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug, log_bug
 from failover.rooms.rules.schema import Schema
 from failover.rooms.values.conversion import Mismatch, decode_untrusted, encode

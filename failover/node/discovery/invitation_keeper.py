@@ -19,6 +19,7 @@ from failover.node.discovery.relay_link import RelayLink
 from failover.node.discovery.shared_codes import Invitation, SharedCodes
 from failover.node.discovery.short_codes import CODE_MAX_S, INVITE_GRACE_S, USES_MAX
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.signals import Poller
 from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import OpenInvite
 
@@ -101,11 +102,15 @@ class InvitationKeeper:
                 self._fallback = Invitation("", text, "", str(error)), ticket.invite_id
                 self._renew_fallback_at = trio.current_time() + valid_s
                 self._kept.add(ticket.invite_id)
+                self._context.lifecycle.notify_status()
                 return ""
 
     def keep(self, is_open: bool, listed: str, is_hidden: bool) -> None:
         """See `Member.keep_invitation`."""
-        self._title = short_codes.sanitize_title(listed) if listed else ""
+        title = short_codes.sanitize_title(listed) if listed else ""
+        if (is_open, title, is_hidden) != (self._is_open, self._title, self._is_hidden):
+            self._context.lifecycle.notify_status()
+        self._title = title
         if self._is_open and not is_open:
             self._remember_invites()
             self._close_codes()
@@ -117,15 +122,19 @@ class InvitationKeeper:
 
     async def _run(self) -> None:
         lifecycle = self._context.lifecycle
+        poller = Poller(lifecycle.status_changed, POLL_S)
         while not lifecycle.is_over.is_set():
+            has_succeeded = False
             with suppress(FailoverError):  # for example, the host has changed; the next round tries again
                 await (self._keep_open() if self._is_open else self._close())
-            with trio.move_on_after(POLL_S) as self._waiting:
+                has_succeeded = True
+            with trio.CancelScope() as self._waiting:
                 # Open the first code as soon as this member becomes the host, because a player is waiting for it.
                 if self._is_open and self.invitation is None:
-                    await lifecycle.changed.park()
+                    with trio.move_on_after(POLL_S):
+                        await lifecycle.changed.wait()
                 else:
-                    await trio.sleep_forever()
+                    await poller.wait(is_idle=has_succeeded and self._fallback is None)
 
     async def _keep_open(self) -> None:
         self._remember_invites()

@@ -41,7 +41,7 @@ from failover.net.lan.lan_sockets import LanSockets
 from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX, TITLE_SIZE_MAX
 from failover.net.tickets import Ticket
 from failover.node.discovery.code_queries import QueryFilter
-from failover.node.discovery.short_codes import check_lan_permission, preload, sanitize_title
+from failover.node.discovery.short_codes import CLOCK_SLACK_S, check_lan_permission, preload, sanitize_title
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
 from failover.state.cluster_info import INVITES_MAX
@@ -111,6 +111,8 @@ class _Service:
     scope: trio.CancelScope
     addresses: tuple[Address, ...]
     """This computer's addresses at the time when the sockets were opened."""
+    waiting: trio.CancelScope = field(default_factory=trio.CancelScope)
+    """Cancel this to make the task review the code without a datagram."""
 
 
 @mutable
@@ -183,7 +185,6 @@ class SharedCodes:
         self._own: _Code | None = None
         """The code that this member opened last, even if it has expired. None after `close`."""
         self._newest: tuple[_Code, Invitation] | None = None
-        self._added = trio.lowlevel.ParkingLot()
         self._queries = QueryFilter(context)
         self._is_stopped = False
         self.dropped: Counter[str] = Counter()
@@ -301,11 +302,13 @@ class SharedCodes:
             self._closed = [*self._closed, invite][-CODES_MAX:]
             write = partial(self._context.storage.set_note, NOTE_CLOSED, b"".join(self._closed))
             self._engine.writer.run(write, lambda _: None)
+            self._context.lifecycle.notify_status()
 
     def _publish_change(self, code: _Code) -> None:
         code.changed_at = self._clock()
         self._announce(code)
         self.refresh_invitation()
+        self._context.lifecycle.notify_status()
 
     # --- the state of the codes ---
 
@@ -339,12 +342,15 @@ class SharedCodes:
 
     def refresh_invitation(self) -> None:
         """Rebuild `invitation`. Call this after the replicated invites or members have changed."""
+        before = self._newest and self._newest[1]
         code = self._newest_open()
         ticket = self._ticket_for(code) if code is not None else None
         if code is None or ticket is None:
             self._newest = None
         else:
             self._newest = code, Invitation(code_of(ticket), ticket.text(), code.listed_title)
+        if before != (self._newest and self._newest[1]):
+            self._context.lifecycle.notify_status()
 
     def _add(self, code: _Code) -> None:
         if len(self._codes) >= CODES_MAX:
@@ -353,7 +359,7 @@ class SharedCodes:
             self._stop_serving(oldest)
             del self._codes[oldest.invite]
         self._codes[code.invite] = code
-        self._added.unpark_all()
+        self._context.lifecycle.notify_status()
 
     # --- messages ---
 
@@ -410,6 +416,8 @@ class SharedCodes:
                 self._context.loop.send(sender, self._state_of(code, CodeRole.STANDBY))
         elif state.role == CodeRole.RESIGNED and code.served_by in (sender, None):
             code.served_by, code.vacant_at = sender, now
+        if merged != before or state.role == CodeRole.RESIGNED:
+            self._context.lifecycle.notify_status()
         if merged != before or self._newest is None:
             self.refresh_invitation()
 
@@ -424,20 +432,47 @@ class SharedCodes:
 
     async def run(self) -> NoReturn:
         """Announce and take over codes until cancelled. This task sleeps while the cluster has no code."""
+        changed = self._context.lifecycle.status_changed
+        seen = None
         try:
+            while not self._codes:
+                await changed.wait()
+            await preload(self._context.surroundings)
             while True:
-                if not self._codes:
-                    await self._added.park()
-                await preload(self._context.surroundings)
-                while self._codes:
-                    for code in list(self._codes.values()):
-                        self._tick(code, self._clock())
-                    self.refresh_invitation()
+                has_changed = seen != changed.count
+                seen = changed.count
+                self._review(has_changed=has_changed)
+                if has_changed or seen != changed.count:
                     await trio.sleep(TICK_S)
+                else:
+                    due_at = min(map(self._due_at, self._codes.values()), default=math.inf)
+                    with trio.move_on_after(max(TICK_S, due_at - self._clock())):
+                        await changed.wait()
         finally:
             self._is_stopped, self._newest = True, None
             for code in self._codes.values():
                 self._stop_serving(code)
+
+    def _review(self, *, has_changed: bool) -> None:
+        now = self._clock()
+        for code in list(self._codes.values()):
+            self._tick(code, now)
+            # The serving task's own timer stands still while the computer is asleep.
+            if code.service is not None and (has_changed or code.service.server.is_over(now)):
+                code.service.waiting.cancel()
+        if has_changed or self.invitation is None:  # the newest code may have expired
+            self.refresh_invitation()
+
+    def _due_at(self, code: _Code) -> float:
+        """Return when `_tick` may next have work, if the member's status stays the same."""
+        if self._is_announcing(code, self._clock()):
+            return code.announced_at + ANNOUNCE_INTERVAL_S
+        if self._is_open(code):
+            return min(code.vacant_at, code.valid_until)
+        return code.valid_until
+
+    def _is_announcing(self, code: _Code, now: float) -> bool:
+        return code.service is not None or now - code.changed_at < REPEAT_S
 
     def _tick(self, code: _Code, now: float) -> None:
         if code.service is None and now >= code.valid_until:
@@ -448,8 +483,7 @@ class SharedCodes:
             has_moved = code.service is not None and code.service.addresses != self._addresses()
             if has_moved or (code.service is None and self._is_takeover_due(code, now)):
                 self._restart_serving(code)
-        is_announcing = code.service is not None or now - code.changed_at < REPEAT_S
-        if is_announcing and now - code.announced_at >= ANNOUNCE_INTERVAL_S:
+        if self._is_announcing(code, now) and now - code.announced_at >= ANNOUNCE_INTERVAL_S - CLOCK_SLACK_S:
             self._announce(code)
 
     def _is_takeover_due(self, code: _Code, now: float) -> bool:
@@ -505,8 +539,9 @@ class SharedCodes:
         try:
             with service.scope:
                 while not server.is_over(self._clock()):
-                    with trio.move_on_after(max(0.0, min(TICK_S, server.deadline - self._clock()))):
+                    with service.waiting, trio.move_on_after(max(0.0, server.deadline - self._clock())):
                         await sockets.wait_readable()
+                    service.waiting = trio.CancelScope()
                     await trio.lowlevel.checkpoint()
                     invite, now = self._invite_of(code), self._clock()
                     if invite is None:

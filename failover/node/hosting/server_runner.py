@@ -22,7 +22,7 @@ from failover.messages import Ask, KeyedAsk
 from failover.node.hosting.host import Host
 from failover.node.membership.changes import MembershipChanges
 from failover.node.membership.join_approval import JoinApproval
-from failover.node.membership.presence import Presence
+from failover.node.membership.presence import POLL_INTERVAL_S, Presence
 from failover.node.requests.host_session import PENDING_MAX, HostSession
 from failover.node.requests.unreliable import UnreliableMessages
 from failover.node.runtime.context import NodeContext
@@ -36,7 +36,6 @@ log = logging.getLogger("failover")
 
 Serve = Callable[[Host], Awaitable[None]]
 BACKOFF_MAX_S = 300.0
-POLL_INTERVAL_S = 0.25
 
 
 class ServeHung(FailoverError):
@@ -106,6 +105,7 @@ class ServerRunner:
         self.changes = MembershipChanges(context, self.session, self._approval)
         self._scope = trio.CancelScope(shield=True)
         context.nursery.start_soon(self._run, self.session, self._scope)
+        context.lifecycle.notify_status()
         while self._early:
             self.on_request(*self._early.popleft())
 
@@ -123,6 +123,7 @@ class ServerRunner:
         self._context.events.put(mark_for_fitness(StopHost(session.epoch, reason.value, failure), is_for_fitness))
         self._scope.cancel()
         self._approval.clear()
+        self._context.lifecycle.notify_status()
 
     def on_request(self, sender: MemberId, ask: Ask | KeyedAsk) -> None:
         """Handle a member's request to the host.
@@ -191,7 +192,10 @@ class ServerRunner:
         """Check periodically that the server function is not hung, and that the computer has not been paused."""
         checked_at = self._loop.clock()
         while True:
-            await trio.sleep(POLL_INTERVAL_S)
+            while self.session is None:
+                await self._context.lifecycle.status_changed.wait()
+                checked_at = self._loop.clock()
+            await self._presence.polled.wait()
             session, now = self.session, self._loop.clock()
             overslept_s, checked_at = now - checked_at - POLL_INTERVAL_S, now
             if session is None:

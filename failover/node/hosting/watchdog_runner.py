@@ -27,8 +27,9 @@ from failover.net.sockets import Transport, UdpTransport
 from failover.node.hosting.watchdog import READY
 from failover.node.hosting.watchdog_command import watchdog_command
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.signals import Poller
 from failover.node.runtime.surroundings import system_clock
-from failover.node.runtime.trio_tools import ki_protected
+from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 
 log = player_logger()
 
@@ -55,8 +56,9 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         # real processes.
         return
     pid = os.getpid()
-    while not _is_needed(context):  # noqa: ASYNC110  # cheaper than waking up for every applied entry
-        await trio.sleep(POLL_INTERVAL_S)
+    poller = Poller(context.lifecycle.status_changed, POLL_INTERVAL_S)
+    while not _is_needed(context):
+        await poller.wait(is_idle=True)
     command = watchdog_command()
     if command is None:
         log.info(
@@ -115,12 +117,24 @@ async def _run_once(command: list[str], context: NodeContext, transport: UdpTran
         if not context.exit_notice.is_on:
             return
         context.loop.command(lambda core, _: core.set_exit_commitment(commitment))
-        with suppress(trio.BrokenResourceError):
-            while process.poll() is None:
-                if (current := _datagrams(context, secret)) != sent:
-                    await process.stdin.send_all(sent := current)
-                await trio.sleep(POLL_INTERVAL_S)
+        async with open_unwrapping_nursery() as nursery:
+            nursery.start_soon(_keep_updated, process.stdin, context, secret, sent)
+            await process.wait()
+            nursery.cancel_scope.cancel()
         context.loop.command(lambda core, _: core.set_exit_commitment(None))
+
+
+@ki_protected
+async def _keep_updated(watchdog: trio.abc.SendStream, context: NodeContext, secret: bytes, sent: bytes) -> None:
+    """Send the watchdog new datagrams whenever the members or the paths to them change."""
+    # A relayed datagram also depends on the session with the relay, which changes without a signal.
+    has_relay = context.loop.with_peers(lambda peers, _: peers.relay_server is not None)
+    poller = Poller(context.lifecycle.status_changed, POLL_INTERVAL_S)
+    with suppress(trio.BrokenResourceError):
+        while True:
+            if (current := _datagrams(context, secret)) != sent:
+                await watchdog.send_all(sent := current)
+            await poller.wait(is_idle=not has_relay)
 
 
 @asynccontextmanager

@@ -63,12 +63,23 @@ class LinkMonitor:
         self._reports: dict[MemberId, LinkReport] = {}
         """The reports from which `_connectivity` was built."""
         self._connectivity = FULLY_CONNECTED
+        self._connections: object = None
         self.failures_survived = -1
         """The latest result of `count_failures_survived`. Any thread may read this."""
         self.survives_crash = False
         """The value of `Status.survives_crash` as of the same call."""
 
     def poll(self) -> None:
+        """Check the connections on behalf of all tasks. The network layer runs in any thread, and wakes none."""
+        lifecycle = self._context.lifecycle
+        connections = self._engine.with_peers(lambda peers, _: peers.connections())
+        if connections != self._connections:
+            self._connections = connections
+            lifecycle.notify_status()
+        self._exchange_reports()
+        self.count_failures_survived()
+
+    def _exchange_reports(self) -> None:
         """Connect to missing members, send the reports that are due, and evaluate the received reports."""
         now, active = self._loop.clock(), self._context.active_members()
         if active.pop(self._me, None) is not None:  # otherwise the applied log predates this member's admission
@@ -84,7 +95,6 @@ class LinkMonitor:
         if reports != self._reports:
             self._reports, self._connectivity = reports, merge_reports(reports)
             self._engine.with_core(lambda core, _: core.set_connectivity(self._connectivity))
-        self.count_failures_survived()
 
     def on_report(self, sender: MemberId, report: LinkReport) -> None:
         """Store a member's report for the next poll, unless a newer one has already arrived."""

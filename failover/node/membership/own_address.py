@@ -116,7 +116,7 @@ class OwnAddress:
         while True:
             cluster_info = self._context.replica.cluster_info
             if cluster_info is None or self._context.me not in cluster_info.members:
-                await self._context.lifecycle.changed.park()
+                await self._context.lifecycle.changed.wait()
                 continue
             info, self._mapping_changed = self.info(), trio.Event()
             published = cluster_info.members[self._context.me]
@@ -142,8 +142,9 @@ class OwnAddress:
         outside = self._context.loop.with_peers(lambda peers, _: peers.public_address())
         if outside != self._observed_public_address[0]:
             self._observed_public_address = (outside, now)
-        elif now - self._observed_public_address[1] >= PUBLIC_ADDRESS_STABLE_S:
+        elif outside != self._public_address and now - self._observed_public_address[1] >= PUBLIC_ADDRESS_STABLE_S:
             self._public_address = outside
+            self._context.lifecycle.notify_status()
 
     async def list_networks(self, is_uncached: bool) -> Networks | None:
         """Return the networks on which this member's connections depend, or None if they are unknown."""
@@ -153,7 +154,7 @@ class OwnAddress:
         ips = [ip_of(each) for each in transport.local_addresses]
         if not isinstance(transport, UdpTransport):
             ips = [each for each in ips if not each.is_loopback]
-        addresses = frozenset(("", ip_interface(each)) for each in ips)
+        addresses = frozenset(("", ip_interface(each.packed)) for each in ips)
         if isinstance(transport, NamedTransport):  # its addresses look private, but may lead anywhere
             return Networks(tunnels=addresses)
         return Networks(direct=addresses)
@@ -165,6 +166,7 @@ class OwnAddress:
     def _advertise(self) -> None:
         addresses = (*self._mapped, *self._local)
         self._context.loop.with_peers(lambda peers, now: peers.set_addresses(addresses, now))
+        self._context.lifecycle.notify_status()
 
 
 def _with_last_addresses(info: MemberInfo, published: MemberInfo) -> MemberInfo:

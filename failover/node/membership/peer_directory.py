@@ -10,8 +10,6 @@ from functools import partial
 from itertools import islice
 from typing import NoReturn
 
-import trio
-
 from failover.errors import Unreachable
 from failover.ids import Generation, MemberId, mutable
 from failover.messages import INTRODUCED_MAX, WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
@@ -27,6 +25,7 @@ from failover.node.discovery.dns_cache import DnsCache
 from failover.node.membership.entry_keys import EntryKeys
 from failover.node.membership.peer_merge import Addresses, PeerSources, candidate_addresses, merge_peers
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.signals import Poller
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.messages import Entry
@@ -159,6 +158,7 @@ class PeerDirectory:
         self.former = sorted(former)
         self._engine.departed = frozenset(departed)
         self._loop.with_peers(lambda peers, _: peers.set_members(members, departed, former))
+        self._context.lifecycle.notify_status()
         if self._engine.view.role is Role.LEADER:
             for member in just_departed:
                 self.notify_removed(member)
@@ -360,21 +360,29 @@ class PeerDirectory:
         The current host may be a member that this member does not know about yet.
         """
         warns_at = self._loop.clock() + NO_RESPONSE_S
+        poller = Poller(self._context.lifecycle.status_changed, PEER_LIST_INTERVAL_S)
         while True:
-            await trio.sleep(PEER_LIST_INTERVAL_S)
+            has_deadline = warns_at != math.inf or self._is_list_changing
+            await poller.wait(is_idle=self._engine.view.leader is not None and not has_deadline)
             if warns_at != math.inf and self._loop.clock() >= warns_at:
                 warns_at = math.inf
                 self._log_if_no_response()
-            if self._departures.recent or self._was_behind or self._was_rejoining:
-                # Update the network layer's member list, which can change without a new log entry. A departed
-                # member is dropped from the list after `REMOVAL_NOTICE_S` seconds. The list can also change when
-                # the log replay ends.
+            if self._is_list_changing:
                 self.sync()
             if self._engine.view.leader is None:
                 self._forget_unresponsive_introduced()
                 for member in self.members:
                     if self._engine.is_connected(member):
                         self._loop.send(member, AskIntroduction(self._replica.applied_index))
+
+    @property
+    def _is_list_changing(self) -> bool:
+        """Whether the network layer's member list can change without a new log entry.
+
+        A departed member is dropped from the list after `REMOVAL_NOTICE_S` seconds. The list can also change when
+        the log replay ends.
+        """
+        return bool(self._departures.recent or self._was_behind or self._was_rejoining)
 
     def _forget_unresponsive_introduced(self) -> None:
         if self._introduced and self._loop.clock() - self._introduced_at > UNKNOWN_PEERS_S:

@@ -32,6 +32,7 @@ from failover.ids import MemberId, Term
 from failover.messages import PresenceAck, PresenceReport
 from failover.net.peer.timings import NetTimings
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.signals import Signal
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.status import CoreView
@@ -89,6 +90,8 @@ class Presence:
         self._acknowledged: dict[MemberId, int] = {}
         """On the leader, the number of the report that each subscribed follower has."""
         self._subscribe_at = now
+        self.polled = Signal()
+        """Notified every `POLL_INTERVAL_S`. Other tasks that must poll use it, so that the thread wakes once."""
 
     @property
     def members(self) -> tuple[MemberPresence, ...]:
@@ -118,6 +121,7 @@ class Presence:
             elif self._report is None and now >= self._subscribe_at:
                 self._subscribe(now)
             after_poll()
+            self.polled.notify()
 
     # --- inputs ---
 
@@ -178,6 +182,7 @@ class Presence:
             self._connected = {each: name for each, name in self._connected.items() if each != member}
             self._disconnected_at[member] = self._loop.clock()
             self._context.events.put(event)
+            self._context.lifecycle.notify_status()
 
     # --- decisions ---
 
@@ -200,6 +205,7 @@ class Presence:
             elif member not in self._connected:
                 self._connected = {**self._connected, member: info.name}
                 self._context.events.put(MemberConnected(member, info.name))
+                self._context.lifecycle.notify_status()
         if self._leader == self._me:
             self._publish(now)
 

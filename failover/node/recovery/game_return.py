@@ -220,6 +220,7 @@ class GameReturn:
     def _set_obstacle(self, reason: str) -> None:
         self._obstacle = reason
         self._obstacle_until = self._context.loop.clock() + OBSTACLE_S
+        self._context.lifecycle.notify_status()
 
     def on_accepted(self, sender: MemberId, accepted: JoinAccepted) -> None:
         """Take the secrets and members from a verified peer. An older library sends them without an answer."""

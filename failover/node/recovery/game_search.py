@@ -36,6 +36,7 @@ from failover.node.recovery.generations import Generations
 from failover.node.recovery.inquiries import ROUTE_TIMEOUT_S, Inquiries, Route
 from failover.node.recovery.key_trust import KeyTrust
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.signals import Poller
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.runtime.trio_tools import ki_protected
 
@@ -114,9 +115,17 @@ class GameSearch:
 
     async def run(self) -> NoReturn:
         """Keep asking the peers that may know where this member stands."""
+        poller = Poller(self._context.lifecycle.status_changed, POLL_S)
         while True:
             self._advance()
-            await trio.sleep(POLL_S)
+            await poller.wait(is_idle=self._is_idle)
+
+    @property
+    def _is_idle(self) -> bool:
+        """Whether the game is running, with no peer to ask and none in another generation."""
+        has_leads = self._contacts or self._callers or self._missing_since
+        foreign = self._engine.with_peers(lambda peers, _: peers.of_other_generations)
+        return self._engine.view.leader is not None and not (has_leads or foreign or self._directory.former)
 
     def is_new(self, ticket: str) -> bool:
         """Return whether a ticket was issued after a departure that this member has missed."""
@@ -141,6 +150,7 @@ class GameSearch:
             if self._inquiries.route_to(contact.member) != route:
                 self._inquiries.restart(contact.member)
         self._advance()
+        self._context.lifecycle.notify_status()
         with trio.move_on_after(ROUTE_TIMEOUT_S):
             while not any(self._has_responded(each.member) for each in contacts):  # noqa: ASYNC110
                 await trio.sleep(POLL_S / 10)
@@ -208,6 +218,7 @@ class GameSearch:
         route = self._engine.with_peers(route_back)
         if route is not None and len(self._callers) < CALLERS_MAX:
             self._callers.setdefault(sender, _Lead(route, self._clock() + LEAD_S))
+            self._context.lifecycle.notify_status()
 
     @property
     def _is_paused(self) -> bool:

@@ -10,8 +10,6 @@ from dataclasses import replace
 from functools import partial
 from typing import NoReturn
 
-import trio
-
 from failover.errors import Refused, UsageError
 from failover.events import GenerationMet
 from failover.ids import Generation, LogEnd, LogIndex, MemberId, mutable
@@ -24,6 +22,7 @@ from failover.node.recovery.fork_rules import Comparison, MeetingFacts, MeetingT
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.histories import Histories
 from failover.node.runtime.context import NodeContext
+from failover.node.runtime.signals import Poller
 from failover.node.runtime.trio_tools import ki_protected
 
 ANNOUNCE_INTERVAL_S = 1.0
@@ -97,10 +96,11 @@ class GenerationMeetings:
 
     async def run(self) -> NoReturn:
         """Keep contacting the members that were left behind, and repeat this member's `Lineage`."""
+        poller = Poller(self._context.lifecycle.status_changed, ANNOUNCE_INTERVAL_S)
         while True:
             self._loop.with_peers(self._connect)
             self.review(is_periodic=True)
-            await trio.sleep(ANNOUNCE_INTERVAL_S)
+            await poller.wait(is_idle=not (self._directory.former or self._meetings or self._foreign_peers()))
 
     def _connect(self, peers: Peers, now: float) -> None:
         for member in self._directory.former:
@@ -113,6 +113,7 @@ class GenerationMeetings:
         now, known = self._loop.clock(), self._meetings.get(sender)
         if known is None or known.generation != lineage.line[0].generation or now - known.heard_at > EXPIRY_S:
             self._meetings[sender] = _Meeting(lineage, now, now, reported=known.reported if known else None)
+            self._context.lifecycle.notify_status()
         elif isinstance(lineage, type(known.theirs)):  # a peer may also send the older forms, which say less
             known.theirs, known.heard_at = lineage, now
             known.is_joining = False

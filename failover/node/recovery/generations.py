@@ -279,7 +279,7 @@ class Generations:
         if self._only_copy is None and not self._has_fallback:
             return
         while self._replica.applied_index < self._readmitted_at:
-            await self._context.lifecycle.changed.park()
+            await self._context.lifecycle.changed.wait()
         if self.is_leaving:
             return
         # The writer runs this job after it has stored the entries.

@@ -23,7 +23,7 @@ from failover.ids import MemberId, short
 from failover.net.addresses import Address, AnyAddress
 from failover.net.interfaces import Networks
 from failover.net.peers import Peers
-from failover.node.membership.presence import Presence
+from failover.node.membership.presence import POLL_INTERVAL_S, Presence
 from failover.node.recovery.countdown import Facts, Wait, decide
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.interruption import Outage, describe_disks
@@ -35,9 +35,10 @@ from failover.raft.core import Core
 DELAY_MIN_S = 3.0
 """A shorter delay would end before a computer has noticed its own outage."""
 DELAY_MAX_S = 86_400.0
-POLL_S = 0.25
+POLL_S = POLL_INTERVAL_S
 LIST_S = 2.0
-"""The interval between listings of the networks. They are listed at every poll during a countdown."""
+"""The interval between listings of the networks. They are listed at every poll once a heartbeat is late."""
+LATE_HEARTBEATS = 1.5
 SILENT_S = 0.5
 FROZEN_S = 2.0
 """A longer gap between two polls shows that this process was frozen or asleep."""
@@ -200,12 +201,21 @@ class OutageWatch:
             self._record_contact()
             self._extend_offline_period()
             self._check_relay()
-            if self._delay_s is not None and self.continues_in_s == 0:
-                self._continue_alone()
-            await trio.sleep(POLL_S)
+            if self._has_outage:
+                self._context.lifecycle.notify_status()
+                if self._delay_s is not None and self.continues_in_s == 0:
+                    self._continue_alone()
+            await self._presence.polled.wait()
         while not self._context.lifecycle.is_over.is_set():  # a full disk can hold up the start of a rejoin
             self._stalls.poll(POLL_S)
+            self._context.lifecycle.notify_status()
             await trio.sleep(POLL_S)
+
+    @property
+    def _has_outage(self) -> bool:
+        """Whether `outage` may have anything to report. Its details then change with time."""
+        is_quorum_lost = self._engine.view.quorum_loss is not None
+        return is_quorum_lost or self.is_offline or self._stalls.is_stalled or self._stalls.is_disk_failing
 
     def _continue_alone(self) -> None:
         # The heartbeat thread can change the facts after the decision. The next decision then has the reason.
@@ -223,12 +233,18 @@ class OutageWatch:
         """Return whether a countdown may be running, so that this computer must check its own connection."""
         return self._delay_s is not None and not self._is_disturbed and (self._silence_s() or 0.0) > SILENT_S
 
+    def _connected_peers(self) -> list[MemberId]:
+        return [each.id for each in self._presence.members if each.is_connected and each.id != self._context.me]
+
+    def _last_received_at(self, peers: list[MemberId]) -> float:
+        return max((self._engine.last_heard(each) or -math.inf for each in peers), default=-math.inf)
+
     def _record_contact(self) -> None:
         if self._engine.view.leader is None:
             return
         self._had_leader_at = self._clock()
-        others = [each.id for each in self._presence.members if each.is_connected and each.id != self._context.me]
-        received_at = max((self._engine.last_heard(each) or -math.inf for each in others), default=-math.inf)
+        others = self._connected_peers()
+        received_at = self._last_received_at(others)
         if self._clock() - received_at > SILENT_S:
             return  # two peers that were lost together need not time out together
         self._contact_at = received_at
@@ -249,7 +265,9 @@ class OutageWatch:
     async def _check_networks(self) -> None:
         now = self._clock()
         is_counting_down = self._may_count_down()
-        is_about_to_pause = SILENT_S / 2 < now - self._contact_at < LIST_S
+        silence_s = now - self._last_received_at(self._connected_peers())
+        is_heartbeat_late = silence_s > LATE_HEARTBEATS * self._context.settings.timing.heartbeat_s
+        is_about_to_pause = is_heartbeat_late and now - self._contact_at < LIST_S
         if not (is_counting_down or is_about_to_pause or self.is_offline) and now - self._listed_at < LIST_S:
             return
         self._listed_at = now

@@ -72,7 +72,7 @@ class ReadBarriers:
             del self._reads[number]
         while replica.applied_index < read.index:
             lifecycle.check_open()
-            await lifecycle.changed.park()
+            await lifecycle.changed.wait()
 
     def on_response(self, sender: MemberId, message: AnswerReadIndex) -> None:
         """Handle a read index response. It is ignored unless this member sent the request to that sender."""

@@ -13,6 +13,7 @@ from failover.events import MemberLeft, Stopped
 from failover.ids import MemberId, immutable
 from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.main_loop import MainLoop
+from failover.node.runtime.signals import Signal
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.runtime.trio_tools import ki_protected
 from failover.settings import Settings
@@ -38,13 +39,29 @@ class Lifecycle:
         """The storage's current write error, or "" if there is none."""
         self.shutdown_callbacks: tuple[Callable[[], None], ...] = ()
         """Shutdown callbacks. They run in this order, before `Stopped` is emitted."""
-        self.changed = trio.lowlevel.ParkingLot()
-        """Tasks wait here to be woken when log entries are applied, the host changes or the member stops."""
+        self.status_changed = Signal()
+        """Notified after the rare changes on which background tasks depend, but not after ordinary log entries:
+
+        - the leader, the term, the quorum, or whether this member is the host;
+        - the members, their presence, the paths to them, or this member's own addresses;
+        - the invites and short codes;
+        - a storage error, an outage, or a lead in the search for the game.
+
+        A task that sleeps on this signal hangs if one of its inputs changes without `notify_status`.
+        """
+        self.changed = Signal()
+        """Notified together with `status_changed`, and also when log entries are applied or the member stops."""
+
+    def notify_status(self) -> None:
+        """Wake the tasks that wait for either signal."""
+        self.status_changed.notify()
+        self.changed.notify()
 
     def set_storage_error(self, message: str) -> None:
         """Record the storage's current write error. Pass "" once the storage has recovered."""
         if message != self.storage_error:
             log.info("storage: %s", message or "recovered")
+            self.notify_status()
         self.storage_error = message
 
     def check_open(self) -> None:
@@ -61,7 +78,7 @@ class Lifecycle:
         for close in self.shutdown_callbacks:
             close()
         self._events.put(Stopped(error))
-        self.changed.unpark_all()
+        self.changed.notify()
 
 
 class ExitNoticeSwitch:

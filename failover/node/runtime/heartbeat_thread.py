@@ -63,7 +63,9 @@ class HeartbeatThread:
         self._token = trio.lowlevel.current_trio_token()
         self._loop_thread = threading.get_ident()
         self._pinged_at, self._is_ping_answered, self._has_warned = loop.clock(), True, False
-        self._is_stopped = threading.Event()
+        self._running = threading.Lock()
+        """Held until `stop`. A timed wait on a lock runs no Python code, unlike one on a `threading.Event`."""
+        self._running.acquire()
         switch_threads_quickly()
         self._thread = threading.Thread(target=self._run, name="failover heartbeats", daemon=True)
         hide_from_debuggers(self._thread)
@@ -71,13 +73,13 @@ class HeartbeatThread:
 
     def stop(self) -> None:
         """Stop the thread and wait for it to exit. After that, it is safe to close the socket."""
-        self._is_stopped.set()
+        self._running.release()
         self._thread.join()
 
     def _run(self) -> None:
         try:
             has_stepped = False
-            while not self._is_stopped.wait(0.0 if has_stepped else self._interval_s):
+            while not self._running.acquire(timeout=0.0 if has_stepped else self._interval_s):
                 self._warn_if_hung()
                 if has_stepped := self._loop.engine.step_if_blocked(self._interval_s, self._blocked_max_s):
                     self._call_in_loop(self._loop.wake)

@@ -68,7 +68,8 @@ def voters_wanted(
         wanted |= frozenset(_by_preference(absent, absent, me, health)[: kept - len(wanted)])
     if all(health[voter].is_witness for voter in wanted):
         return None
-    if _score(wanted, available, health) > _score(membership.voters, available, health):
+    is_different = wanted != membership.voters
+    if is_different and _score(wanted, available, health) > _score(membership.voters, available, health):
         return wanted
     if swap is not None and swap[0] in present - {me} and swap[1] in spare:
         return (membership.voters - {swap[0]}) | {swap[1]}

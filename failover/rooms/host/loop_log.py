@@ -62,12 +62,12 @@ class LoopLog:
 
     def timing_work(self) -> AbstractContextManager[None]:
         """Surround a command, or the encoding of its result."""
-        return self._times.work.running()
+        return self._times.work
 
     def timing_rules(self, name: str) -> AbstractContextManager[None]:
         """Surround a method of the game."""
         self._call_counts[name] += 1
-        return self._times.rules[name].running()
+        return self._times.rules[name]
 
     def on_throttled(self, seconds: float, explain: Callable[[], str]) -> None:
         """Record a wait for commits. `explain` returns its cause and the remedy."""

@@ -5,8 +5,6 @@ from __future__ import annotations
 import enum
 import time
 from collections import defaultdict
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass
 
 import trio
@@ -31,23 +29,22 @@ class Cause(enum.Enum):
 
 @dataclass
 class Stopwatch:
-    """The total time of some calls in the room's thread."""
+    """The total time of some calls in the room's thread. Each is a `with` block, and they must not nest."""
 
     calls: int = 0
     elapsed_s: float = 0.0
     processor_s: float = 0.0
+    _began: float = 0.0
+    _processor_began: float = 0.0
 
-    @contextmanager
-    def running(self) -> Iterator[None]:
-        """Surround one call."""
-        began = trio.current_time()
-        processor_began = time.thread_time()
-        try:
-            yield
-        finally:
-            self.calls += 1
-            self.elapsed_s += trio.current_time() - began
-            self.processor_s += time.thread_time() - processor_began
+    def __enter__(self) -> None:
+        self._began = trio.current_time()
+        self._processor_began = time.thread_time()
+
+    def __exit__(self, *_: object) -> None:
+        self.calls += 1
+        self.elapsed_s += trio.current_time() - self._began
+        self.processor_s += time.thread_time() - self._processor_began
 
     @property
     def computing_s(self) -> float:

@@ -26,6 +26,7 @@ from typing import NamedTuple, Protocol
 import trio
 
 from failover import Host, Request
+from failover.node.runtime.signals import Signal
 from failover.rooms.game import RoomRandom
 from failover.rooms.host import appending
 from failover.rooms.host.branches import adopt_streamed, new_branch
@@ -46,7 +47,7 @@ from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates
 from failover.rooms.protocol.versions import PROTOCOL_VERSION
-from failover.rooms.protocol.view import RoomView, Signal
+from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import Schema
 
@@ -65,6 +66,8 @@ BATCH_MAX_S = 0.02
 class CommandRunner(Protocol):
     """What the host's tasks need of a `Proposer`, whose methods document these."""
 
+    @property
+    def has_timeouts(self) -> bool: ...
     async def answer(self, request: Request) -> None: ...
     async def commit(self, command: Command) -> bytes: ...
     async def update(self) -> None: ...
@@ -132,6 +135,8 @@ class Proposer:
         self._may_have_proposed = False
         self._people: list[Presence] | None = None
         """The list in the last `Members` command, or None if the next one is due in any case."""
+        self._settled_inputs: object = None
+        """The members and the room's people for which `_update_people` has nothing more to do."""
         self._served_at: dict[bytes | None, float] = {}
         self._absent_since: dict[bytes, float] = {}
 
@@ -212,6 +217,12 @@ class Proposer:
             await self._catch_up()
 
     @property
+    def has_timeouts(self) -> bool:
+        """Whether `update` can become due without a new log entry or a change of presence."""
+        room = self._room
+        return bool(room.guests or room.claims or room.away) or len(self._absent_since) > room.absent_members
+
+    @property
     def _is_current(self) -> bool:
         """Whether every member supports protocol 3."""
         return self._host.version >= PROTOCOL_VERSION
@@ -226,6 +237,15 @@ class Proposer:
         """Prepare the working state for a command. A player's return thus always precedes their first command."""
         if self._host.state.last_rejected != self._last_rejected or self._host.version != self._agreed:
             await self._start_from_committed_state()
+        inputs = self._host.members, self._room.people
+        had_timeouts = self.has_timeouts
+        if inputs != self._settled_inputs or self._people is None or had_timeouts:
+            self._settled_inputs = None
+            await self._update_people()
+            if not had_timeouts:
+                self._settled_inputs = inputs
+
+    async def _update_people(self) -> None:
         people = member_presence(self._host)
         if self._is_current:
             entered = {each.id for each in self._room.people}

@@ -7,6 +7,8 @@ from collections.abc import Awaitable, Callable, Iterable
 import trio
 
 from failover import Host, WrongVersion
+from failover.node.member_internals import HostInternals
+from failover.node.runtime.signals import Poller
 from failover.rooms.host.bots import InThread, run_during_matches
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.protocol.streamed import StreamedStates
@@ -37,7 +39,7 @@ async def serve(
         on_misfit(error)
         await trio.sleep_forever()
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(_watch_presence, proposer)
+        nursery.start_soon(_watch_presence, host, proposer)
         for task in tasks:
             nursery.start_soon(task)
         nursery.start_soon(run_during_matches, schema, host, proposer, on_bug, call, streamed)
@@ -45,7 +47,10 @@ async def serve(
             await proposer.answer(request)
 
 
-async def _watch_presence(proposer: CommandRunner) -> None:
+async def _watch_presence(host: Host[RoomView], proposer: CommandRunner) -> None:
+    poller = Poller(HostInternals(host).changed, PRESENCE_POLL_S)
+    is_idle = False
     while True:
-        await trio.sleep(PRESENCE_POLL_S)
+        await poller.wait(is_idle=is_idle)
         await proposer.update()
+        is_idle = not proposer.has_timeouts

@@ -34,6 +34,11 @@ class LegacyProposer:
         self._people: list[Presence] | None = None
         """The list in the last `Members` command, or None if this host has proposed nothing yet."""
 
+    @property
+    def has_timeouts(self) -> bool:
+        """See `Proposer.has_timeouts`."""
+        return self._is_converted and self._successor.has_timeouts
+
     async def answer(self, request: Request) -> None:
         """See `Proposer.answer`."""
         async with self._lock:

@@ -6,11 +6,11 @@ from contextlib import suppress
 from dataclasses import astuple, replace
 from typing import NoReturn
 
-import trio
-
 import failover
 from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
+from failover.node.member_internals import MemberInternals
 from failover.node.recovery.game_search import GameSearch, search_of
+from failover.node.runtime.signals import Poller, Signal
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
@@ -45,6 +45,8 @@ class Connectivity:
         self._has_chosen_rejoin = False
         """Whether the player has called `rejoin`, until the member has been reopened."""
         self._search: GameSearch
+        self._status_changed = Signal()
+        """The member's signal. It also wakes `keep_pause_current` after an event has changed `status`."""
         self._searched_s = 0.0
         """How long the search has found nothing. It is counted in steps, which excludes a freeze."""
         self._reported_obstacles: set[str] = set()
@@ -70,6 +72,7 @@ class Connectivity:
         if self.status.outage.problem == REJOINING:  # the new member's events end the pause or explain it
             self.status = replace(self.status, outage=Outage(self._last_met))
         self._search = search_of(member)
+        self._status_changed = MemberInternals(member).status_changed
         failure = self._search.rejoin_failure
         if failure is not None and (self._has_chosen_rejoin or failure.refusal):
             reason = f"The other game did not admit you, so you are still in this one. {failure.refusal}"
@@ -84,6 +87,8 @@ class Connectivity:
         status = self.status.after(event)
         if isinstance(event, failover.QuorumLost):
             status = status.with_outage(self._outage())
+        if status != self.status:
+            self._status_changed.notify()
         self._set_status(status)
         match event:
             case failover.HostChanged():
@@ -131,9 +136,11 @@ class Connectivity:
 
         Presence events cannot drive this. A resumed member may emit none until a host lets it apply its log.
         """
+        poller = Poller(self._status_changed, PAUSE_POLL_S)
+        is_idle = False
         changed_s = 0.0
         while True:
-            await trio.sleep(PAUSE_POLL_S)
+            await poller.wait(is_idle=is_idle)
             self._report_obstacle()
             self._searched_s += PAUSE_POLL_S
             status = self.status.with_outage(self._outage())
@@ -142,6 +149,7 @@ class Connectivity:
             if not may_be_ending or changed_s >= ENDING_S:
                 changed_s = 0.0
                 self._set_status(status)
+            is_idle = self.status == Interruption()
 
     def _outage(self) -> Outage:
         if self._outages is None:

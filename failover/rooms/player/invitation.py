@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any, Literal, NoReturn
 
 import trio
 
-from failover import Member
+from failover import Closed, Member
+from failover.node.member_internals import MemberInternals
+from failover.node.runtime.signals import Poller
 from failover.rooms.events import ReachChanged
 from failover.rooms.game import Game
 from failover.rooms.player.notifier import Notifier
@@ -14,8 +17,6 @@ from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 
 POLL_S = 0.25
-FIRST_POLL_S = 0.02
-"""The interval until there is a ticket, because opening the room waits for it."""
 TITLE_NAME_MAX = 16
 RELAY_POLL_S = 1.0
 OUTAGE_POLLS = 5
@@ -44,6 +45,8 @@ class RoomInvitation:
 
         `listed` is true on the creator of a listed room, which opens the code before the state records that.
         """
+        changed = MemberInternals(member).changed
+        poller = Poller(changed, POLL_S)
         knows_title = listed
         while True:
             room = member.state.room
@@ -54,16 +57,22 @@ class RoomInvitation:
             if knows_title:
                 title = self._title(room) if listed or room.is_listed else ""
                 is_full = len(room.people) >= room.capacity(self._game)
-                member.keep_invitation(listed=title, is_hidden=is_full)
+                with suppress(Closed):  # this task is about to be canceled
+                    member.keep_invitation(listed=title, is_hidden=is_full)
             if invitation is not None and (invitation.code, invitation.ticket) != (self.code, self.ticket):
                 self.code = invitation.code
                 self.ticket = invitation.ticket
                 self._update_reach(member)
                 self._notifier.notify()
-            await trio.sleep(POLL_S if self.ticket else FIRST_POLL_S)
+            if self.ticket:
+                await poller.wait(is_idle=True)
+            else:  # opening the room waits for the first ticket
+                await changed.wait()
 
-    async def report_reach(self, member: Member[RoomView]) -> NoReturn:
+    async def report_reach(self, member: Member[RoomView]) -> None:
         """Keep `reach` up to date, and emit `ReachChanged` when the relay is lost and when it is back."""
+        if MemberInternals(member).relay_status() is None:
+            return
         failed_polls = 0
         while True:
             await trio.sleep(RELAY_POLL_S)
@@ -78,7 +87,7 @@ class RoomInvitation:
         """Set `reach`, and return why the relay is unavailable, or ""."""
         if not self.ticket:
             return ""
-        relay = member.status().relay
+        relay = MemberInternals(member).relay_status()
         if relay is None:
             self.reach = "lan"
             return ""

@@ -7,9 +7,9 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+from failover.node.runtime.signals import Signal
 from failover.rooms.events import MoveRejected, RoomClosed, RoomEvent
 from failover.rooms.player.frame import EVENTS_MAX
-from failover.rooms.protocol.view import Signal
 from failover.rooms.reply import Reply, trio_caller
 
 ANNOUNCEMENTS_MAX = 16
@@ -83,6 +83,11 @@ class Notifier:
         self._announcements.append((self.polls, event))
         self.notify(event)
         self.announced.notify()
+
+    @property
+    def has_unread_announcements(self) -> bool:
+        """Whether `take_announcements` would return any."""
+        return any(polls == self.polls for polls, _ in self._announcements)
 
     def take_announcements(self) -> list[RoomEvent]:
         """Return the announcements since the last call that the program has not read. It can still read them."""

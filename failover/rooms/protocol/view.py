@@ -5,26 +5,9 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from dataclasses import dataclass
 
-import trio
-
+from failover.node.runtime.signals import Signal
 from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.state import RoomState
-
-
-class Signal:
-    """Wakes the trio tasks that are waiting for the next change."""
-
-    def __init__(self) -> None:
-        self._event = trio.Event()
-
-    def notify(self) -> None:
-        """Wake the tasks that are waiting now."""
-        self._event.set()
-        self._event = trio.Event()
-
-    async def wait(self) -> None:
-        """Wait for the next call to `notify`."""
-        await self._event.wait()
 
 
 @dataclass(frozen=True)

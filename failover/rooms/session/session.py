@@ -13,6 +13,7 @@ import trio
 import failover
 from failover import Member, Superseded
 from failover.logs import player_logger
+from failover.node.member_internals import MemberInternals
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms.events import CLOSED_BY_PLAYER, MoveRejected
 from failover.rooms.game import has_guests
@@ -32,7 +33,8 @@ from failover.rooms.session.way_back import WayBack
 if TYPE_CHECKING:
     from failover.rooms.guests.server import GatewayServer
 
-DISK_POLL_S = 1.0
+DISK_GRACE_S = 0.5
+"""A storage error that ends within this time is not reported."""
 CLOSE_TIMEOUT_S = 3.0
 """How long closing waits for pending calls."""
 INVITATION_WAIT_S = 2.0
@@ -303,10 +305,13 @@ def _new_gateway(options: RoomOptions) -> GatewayServer | None:
 
 
 async def _report_disk_errors(member: Member[RoomView], runtime: Runtime) -> NoReturn:
+    internals = MemberInternals(member)
     reported = ""
     while True:
-        await trio.sleep(DISK_POLL_S)
-        problem = member.status().storage_error
+        while internals.storage_error == reported:
+            await internals.status_changed.wait()
+        await trio.sleep(DISK_GRACE_S)
+        problem = internals.storage_error
         if problem and not reported:
             message = f"cannot save the room, so the game may stall until this is fixed: {problem}"
             runtime.log_problem(logging.WARNING, message)

@@ -72,7 +72,8 @@ class StateSender:
     def send(self, state: bytes, skipped: Container[MemberId]) -> None:
         """Send a state to each receiver that can take it now. The `skipped` ones get only probes."""
         now = trio.current_time()
-        self._update_flows(now)
+        room = self._host.state.room
+        self._update_flows(room, now)
         self._number += 1
         self._sent_at = now
         # The receiver that has waited longest goes first, so that the relayed ones take turns.
@@ -80,7 +81,7 @@ class StateSender:
         flows = [self._flows[each] for each in receivers]
         wanted = [self._flows[each] for each in receivers if each not in skipped]
         ready = [each for each in wanted if each.is_ready(len(flows), now)]
-        deltas = self._make_deltas(state, ready)
+        deltas = self._make_deltas(room, state, ready)
         batch: list[tuple[MemberId, bytes]] = []
         now = trio.current_time()  # the time for the deltas must not look like a queue
         for member, flow in zip(receivers, flows, strict=True):
@@ -94,8 +95,7 @@ class StateSender:
                 batch += [(member, each) for each in flow.pack(self._number, [], flags, now)]
         self._internals.send_stream(batch)
 
-    def _update_flows(self, now: float) -> None:
-        room = self._host.state.room
+    def _update_flows(self, room: RoomState, now: float) -> None:
         if room is not self._room:
             self._room = room
             others = {MemberId(each.id): each for each in room.people if not each.is_guest}
@@ -109,9 +109,9 @@ class StateSender:
             for flow in self._flows.values():
                 flow.bases = None
 
-    def _make_deltas(self, state: bytes, flows: list[Flow]) -> dict[Flow, list[bytes]]:
+    def _make_deltas(self, room: RoomState, state: bytes, flows: list[Flow]) -> dict[Flow, list[bytes]]:
         """Return the parts of a delta for each flow, or no parts if it has no base. Few deltas are computed."""
-        committed = self._bases.add_committed(self._host.state.room)
+        committed = self._bases.add_committed(room)
         states = self._bases.states
         choices: dict[Flow, list[int]] = {}
         for flow in flows:

@@ -15,6 +15,7 @@ from failover.node.runtime.disk_writer import InlineWriter
 from failover.node.runtime.main_loop import MainLoop
 from failover.rooms import MovesDiscarded, open_room
 from failover.rooms.session import log_filter
+from tests.support.tiers import long
 from tests.support.world import virtual_surroundings
 from tests.unit.rooms.support.games import Diary
 
@@ -23,7 +24,7 @@ def warnings(caplog):
     return [each.getMessage() for each in caplog.records if each.levelno >= logging.WARNING]
 
 
-@pytest.mark.parametrize("level", [logging.WARNING, logging.INFO])
+@pytest.mark.parametrize("level", [*long(logging.WARNING), logging.INFO])
 async def test_a_kick_a_pause_a_split_and_a_rejoin_log_no_warning(party, caplog, level):
     caplog.set_level(level)
     ada, ben, _ = await party.match()
@@ -66,11 +67,13 @@ async def test_a_traceback_is_kept_without_the_low_level_message(nursery, caplog
     assert "KeyError: 'bug'" in caplog.text
 
 
-async def test_a_blocked_port_and_a_full_disk_are_reported_once(party, caplog, monkeypatch):
-    await party.open(Diary, "Ada", has_lan=False)
-    status = failover.Member.status
-    monkeypatch.setattr(failover.Member, "status", lambda self: replace(status(self), trouble="the disk is full"))
+async def test_a_blocked_port_and_a_full_disk_are_reported_once(party, caplog):
+    ada = await party.open(Diary, "Ada", has_lan=False)
+    await trio.sleep(2)
+    ada.disk.fill()
+    ada.room.ready()
     await trio.sleep(5)
+    ada.disk.repair()
     assert [each.split(": ")[-1] for each in warnings(caplog)] == ["the port is taken", "the disk is full"]
 
 

@@ -55,6 +55,7 @@ class OneHost:
         loop.send = lambda _, answer: world.later(lambda: world.requests.on_answer(self.me, answer))
         self.me = MemberId(bytes([term]) * 32)
         context: Any = context_of(me=self.me, loop=loop, replica=self.replica)
+        context.lifecycle = Mock()
         self.hosting = ServerRunner(context, Mock(), Mock(), Mock(), None)
         self.hosting.begin(Term(term))
         assert self.hosting.session is not None

@@ -58,6 +58,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.node.recovery.outage_watch",
         "failover.node.recovery.replay",
         "failover.node.runtime.loop_thread",
+        "failover.node.runtime.signals",
         "failover.node.runtime.trio_tools",
     ),
     "sidecar": (
