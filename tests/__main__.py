@@ -13,16 +13,19 @@ import sys
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from tests import stages
 from tests.stages import Command, Stage, Tier
 from tests.support.paths import ROOT
+from tests.support.progress import read_passed, record_passed
 
 OPTIONS = {
     "--all": (stages.ALL, "everything that CI runs (Linux, root)"),
     "--portable": (stages.PORTABLE, "the tests that the Windows and macOS jobs run"),
     "--real-time": (stages.REAL_TIME, "only CI's real-time stage (Linux, root)"),
     "--long": (stages.LONG, "the seeds and variations that CI leaves out (Linux, root)"),
+    "--resume": (stages.LONG, "what has not passed since the last --long began"),
     "--coverage": (stages.COVERAGE, "the portable tests, with a report of their branch coverage"),
 }
 
@@ -85,13 +88,43 @@ def run_stage(stage: Stage) -> list[Command]:
     return [command for command, status in statuses.items() if status.result()]
 
 
-def main() -> int:
-    """Run the stages in order, and stop after the first one that fails."""
-    started = time.monotonic()
-    for stage in choose_tier(sys.argv[1:]):
+def run_until_failure(tier: Tier) -> list[Command]:
+    """Run the stages in order, and return the failed commands of the first stage that has any."""
+    for stage in tier:
         if failed := run_stage(stage):
-            print(f"--- FAILED: {'; '.join(map(title, failed))}")
-            return 1
+            return failed
+    return []
+
+
+def run_unattended(tier: Tier, progress: Path) -> list[Command]:
+    """Run every stage that has not passed yet, even after a failure, and return all commands that failed."""
+    all_failed = []
+    for stage in tier:
+        name = "; ".join(map(title, stage))
+        if name in read_passed(progress):
+            print(f"--- passed earlier: {name}", flush=True)
+        elif failed := run_stage(stage):
+            all_failed += failed
+        else:
+            record_passed(progress, name)
+    return all_failed
+
+
+def main() -> int:
+    """Run the chosen tier, and return the exit status."""
+    started = time.monotonic()
+    tier = choose_tier(sys.argv[1:])
+    if tier is stages.LONG:
+        progress = ROOT / stages.PROGRESS_FILE
+        if "--resume" not in sys.argv:
+            progress.unlink(missing_ok=True)
+        print("--- after an interruption or a failure, continue with: python -m tests --resume", flush=True)
+        failed = run_unattended(tier, progress)
+    else:
+        failed = run_until_failure(tier)
+    if failed:
+        print(f"--- FAILED: {'; '.join(map(title, failed))}")
+        return 1
     print(f"--- all checks succeeded in {time.monotonic() - started:.0f} s")
     return 0
 

@@ -25,7 +25,12 @@ hypothesis.settings.register_profile("quick", _untimed, derandomize=True, max_ex
 hypothesis.settings.register_profile("explore", _untimed, derandomize=False, max_examples=500, print_blob=True)
 hypothesis.settings.load_profile("default")
 
-pytest_plugins = ["tests.support.folder_rules", "tests.support.strict_ci"]
+pytest_plugins = [
+    "tests.support.cpu_times",
+    "tests.support.folder_rules",
+    "tests.support.progress",
+    "tests.support.strict_ci",
+]
 
 Require = Callable[[bool, str], None]
 

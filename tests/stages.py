@@ -75,7 +75,7 @@ REAL_TIME: Tier = ((SYSTEM_TESTS,),)
 ALL: Tier = (
     LINT,
     (
-        ("pytest", "tests/unit", *IN_PARALLEL),
+        ("pytest", "tests/unit", "--hypothesis-profile=quick", *IN_PARALLEL),
         TYPES,
         (*WINE, "--only=tests"),
         (*LOWEST, "--only=tests"),
@@ -87,9 +87,13 @@ ALL: Tier = (
     ((*PACKAGES, "--short", "--no-build"), (*WINE, "--only=showcase")),
     ((*LOWEST, "--only=showcase"), (*NEWEST, "--only=showcase")),
 )
+PROGRESS_FILE = "build/long-tier.txt"
+RESUMABLE = (*IN_PARALLEL, f"--progress={PROGRESS_FILE}")
 LONG: Tier = (
-    (("pytest", "-m", "long", "tests/unit", *VIRTUAL_TIME_FOLDERS, *IN_PARALLEL),),
-    (("pytest", "-m", "long", "tests/system", *IN_PARALLEL),),
+    # This repeats CI's unit tests, because the property tests among them now try all their examples.
+    (("pytest", "-m", "long or not long", "tests/unit", *RESUMABLE),),
+    (("pytest", "-m", "long", *VIRTUAL_TIME_FOLDERS, *RESUMABLE),),
+    (("pytest", "-m", "long", "tests/system", *RESUMABLE),),
     (("tests.tools.newest", "--unlocked"),),
 )
 # The simulators are left out: their planted bugs reach branches that correct code never takes.

@@ -62,7 +62,8 @@ def _steps(windows: Windows, options: argparse.Namespace) -> Steps:
     if options.room:
         return {"room": partial(room.run, windows)}
     short = {
-        "tests": partial(pytest, *STORAGE_ARGUMENTS),
+        # The excluded tests simulate their faults, and so depend little on the system.
+        "tests": partial(pytest, *STORAGE_ARGUMENTS, "-k", "not test_sqlite_power_loss and not test_model"),
         "showcase": partial(showcase, "--players", "3", "--kills", "1"),
     }
     if options.only:
@@ -72,6 +73,7 @@ def _steps(windows: Windows, options: argparse.Namespace) -> Steps:
     return {
         "counter": partial(counter.run, windows, ("Windows", "Windows", "Windows")),
         "room": partial(room.run, windows),
+        "storage tests": partial(pytest, *STORAGE_ARGUMENTS),
         "showcase": showcase,
         "README programs": partial(pytest, "-m", "long", "tests/system/portable/test_readme_programs.py"),
         "mixed cluster, founded on Windows": partial(counter.run, windows, ("Windows", "Linux", "Linux")),

@@ -1,4 +1,4 @@
-"""The pytest plugins in tests/support reject skips, warnings and misplaced tests where they should."""
+"""The pytest plugins in tests/support reject skips, warnings and misplaced tests, and resume a run."""
 
 import os
 import re
@@ -52,6 +52,28 @@ def test_real_FOLDER():
 def test_virtual_FOLDER():
     in_virtual_time(open_member)
 """
+BROKEN_AT_FIRST = """
+import os, pytest
+
+@pytest.fixture
+def cleanup():
+    yield
+    assert "BROKEN" not in os.environ
+
+def test_passes(): ...
+
+@pytest.mark.xdist_group("group")
+def test_in_a_group(): ...
+
+def test_fails():
+    assert "BROKEN" not in os.environ
+
+def test_teardown(cleanup): ...
+
+def test_interrupted():
+    if "BROKEN" in os.environ:
+        raise KeyboardInterrupt
+"""
 
 
 def failures(root, files, *, ci):
@@ -81,3 +103,18 @@ def test_skips_and_warnings_fail_only_in_ci(tmp_path, ci, expected):
 def test_a_test_that_needs_more_than_its_folder_allows_fails(tmp_path):
     files = {f"{name}/test_it.py": MEMBERS.replace("FOLDER", name) for name in ("unit", "integration", "system")}
     assert failures(tmp_path, files, ci="false") == {"real_unit", "virtual_unit", "real_integration"}
+
+
+def test_a_resumed_run_repeats_only_the_tests_that_have_not_passed(tmp_path):
+    (tmp_path / "test_it.py").write_text(BROKEN_AT_FIRST, encoding="utf-8")
+    options = ["-p", "xdist", "-p", "tests.support.progress", "--progress=passed", "-n1", "--dist=loadgroup", "-v"]
+
+    def run(**variables):
+        environment = os.environ | {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **variables}
+        command = [sys.executable, "-m", "pytest", *options]
+        done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+        return done.returncode, set(re.findall(r"::test_(\w+)", done.stdout))
+
+    assert run(BROKEN="1") == (2, {"passes", "in_a_group", "fails", "teardown", "interrupted"})
+    assert run() == (0, {"fails", "teardown", "interrupted"})
+    assert run() == (0, set())

@@ -58,3 +58,21 @@ def test_a_failure_in_any_command_of_a_stage_is_shown_and_stops_the_run(monkeypa
     assert "No module named no_such_module" in output
     assert output.splitlines()[-1] == "--- FAILED: no_such_module"
     assert "Zen of Python" not in output
+
+
+def test_the_long_tier_continues_after_a_failure_and_resumes_with_what_has_not_passed(monkeypatch, tmp_path):
+    monkeypatch.setattr(stages, "PROGRESS_FILE", tmp_path / "progress")
+    commands = [command for (command,) in stages.LONG]
+
+    def run_tier(option, failing=None):
+        ran = []
+        monkeypatch.setattr("sys.argv", ["tests", option])
+        monkeypatch.setattr(
+            "tests.__main__.run", lambda command, is_live: ran.append(command) or command == failing
+        )
+        return main(), ran
+
+    assert run_tier("--long", failing=commands[1]) == (1, commands)
+    assert run_tier("--resume") == (0, [commands[1]])
+    assert run_tier("--resume") == (0, [])
+    assert run_tier("--long") == (0, commands)

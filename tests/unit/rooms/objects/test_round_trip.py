@@ -14,6 +14,7 @@ from failover.rooms.objects.catalog import Catalog
 from failover.rooms.objects.reader import read_untrusted
 from failover.rooms.values.shapes import Mismatch
 from tests.support.paths import RELEASED_DATA
+from tests.support.tiers import examples
 from tests.unit.rooms.support import zoo
 from tests.unit.rooms.support.driver import EPOCH
 from tests.unit.rooms.support.graphs import (
@@ -60,7 +61,7 @@ def build(atoms, steps, edges):
     return pool
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(
     st.lists(ATOMS, max_size=3),
     st.lists(

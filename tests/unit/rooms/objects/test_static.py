@@ -18,6 +18,7 @@ from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.versions import FIELDS_VERSION
 from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.values.conversion import encode
+from tests.support.tiers import examples
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.graphs import game_of, module_of
 
@@ -214,7 +215,7 @@ def test_every_kind_of_change_reaches_the_views_and_the_next_host(model, game, c
 
 
 @pytest.mark.slow
-@settings(max_examples=60)
+@settings(max_examples=examples(60))
 @given(
     st.sets(st.sampled_from(["World.map", "Map.rows", "Map.chest", "Unit.tile", "World.kept"]), min_size=1),
     st.lists(
