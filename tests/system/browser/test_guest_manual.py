@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import subprocess
 import sys
 import textwrap
 from contextlib import ExitStack
@@ -13,6 +12,7 @@ import pytest
 from tests.support import readme
 from tests.support.paths import ROOT
 from tests.system.browser.support.phones import Phone
+from tests.system.support.program import Program
 
 pytestmark = [pytest.mark.xdist_group("browser"), pytest.mark.usefixtures("rooms_folder")]
 
@@ -42,10 +42,8 @@ def run(tmp_path):
         def run(source):
             (tmp_path / "main.py").write_text(source)
             command = [sys.executable, "-u", "-W", "error", "main.py", "Ada"]
-            pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-            program = stack.enter_context(subprocess.Popen(command, cwd=tmp_path, text=True, **pipes))
-            stack.callback(program.kill)
-            return program, next(found[0] for line in program.stdout if (found := re.search(r"http://\S+", line)))
+            program = stack.enter_context(Program(*command, cwd=tmp_path))
+            return program, program.next_line(r"http://\S+")[0]
 
         yield run
 
@@ -83,13 +81,13 @@ def test_the_tutorial_game_needs_only_guests_and_actions(run, phone, tmp_path):
     ada, url = run(PLAY)
     phone.join(url, "Ben")
     phone.tap("Ready")
-    print("ready", file=ada.stdin, flush=True)
+    ada.type("ready")
     for card in range(1, 6):
         phone.until_shown(f"Bid {card}")
         assert phone.layout_flaws() == []
         phone.tap(f"Bid {card}")
-        next(line for line in ada.stdout if line.startswith("Bid one of"))
-        print(card - 1 or 5, file=ada.stdin, flush=True)
+        ada.next_line("^Bid one of")
+        ada.type(str(card - 1 or 5))
     phone.browser.until_text("#result", "Ben")
 
 
@@ -101,7 +99,7 @@ def test_a_shared_screen_hosts_a_guest_and_a_random_bot(run, phone, tmp_path):
     phone.tap("Start now")
     for card in range(1, 6):
         phone.tap(f"Bid {card}")
-    assert any(line.startswith("Winners:") for line in screen.stdout)
+    screen.next_line("^Winners:")
     assert (tmp_path / "join.png").read_bytes().startswith(b"\x89PNG")
 
 

@@ -14,10 +14,11 @@ from dataclasses import dataclass
 import pytest
 
 from tests.support.paths import ROOT
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import DEADLINE_S
 from tests.system.network.support.homes import Place, Router
 from tests.system.network.support.miniupnpd import PROTOCOLS, miniupnpd
 from tests.system.network.support.namespaces import inside, ip, run
+from tests.system.network.support.relayed_cluster import RelayProcess
 
 RELAY_PORT = 7790
 DOCTOR = """
@@ -59,17 +60,7 @@ def start_relay(open_homes, require) -> Iterator[Callable[[Place], str]]:
     with ExitStack() as stack:
 
         def start(place: Place) -> str:
-            command = [
-                sys.executable,
-                "-c",
-                "from failover.cli.main import main; main()",
-                "relay",
-                "--port",
-                str(RELAY_PORT),
-            ]
-            process = stack.enter_context(subprocess.Popen([*place.prefix, *command], cwd=ROOT))
-            stack.callback(process.kill)
-            wait_for(lambda: f":{RELAY_PORT}" in run(*place.prefix, "ss", "-uln"), "the relay to listen")
+            stack.enter_context(RelayProcess(place.prefix, "--port", str(RELAY_PORT)))
             return f"{place.address}:{RELAY_PORT}"
 
         yield start

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import json
-import subprocess
+import signal
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from tests.support.paths import ROOT
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import wait_for
 from tests.system.network.support.namespaces import run
+from tests.system.support.program import Program
 
 MEMBER = """
 import json, sys, threading, trio, failover
@@ -34,19 +35,9 @@ trio.run(main)
 def member(lan: Any, place: int, program: str = MEMBER, **options: Any) -> Iterator[Any]:
     """Run a member in a namespace, and yield a function that reads its next line of JSON output."""
     command = [*lan.inside(place), sys.executable, "-c", program, json.dumps(options)]
-    process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=ROOT)
-
-    def next_line() -> dict[str, Any]:
-        line = process.stdout.readline()
-        assert line, "the member process exited"
-        return json.loads(line)
-
-    try:
-        yield next_line
-    finally:
-        process.terminate()
-        process.wait(DEADLINE_S)
-        process.stdout.close()
+    with Program(*command, cwd=ROOT, stderr=None) as process:
+        yield lambda: json.loads(process.next_line()[0])
+        process.stop(signal.SIGTERM)
 
 
 def test_a_member_joins_by_short_code_and_reconnects_after_both_addresses_change(lan, tmp_path):

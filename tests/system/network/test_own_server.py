@@ -98,7 +98,7 @@ def test_play_continues_when_a_laptop_is_lost_and_when_it_returns(lan, game, cou
     if fault in ("kill", "power"):
         program.kill()
     if fault == "freeze":
-        program.process.send_signal(signal.SIGSTOP)
+        program.send_signal(signal.SIGSTOP)
     for number in game.others(lost):
         game.play(number)
 
@@ -106,7 +106,7 @@ def test_play_continues_when_a_laptop_is_lost_and_when_it_returns(lan, game, cou
     if fault in ("kill", "power"):
         game.start(lost)
     else:
-        program.process.send_signal(signal.SIGCONT)
+        program.send_signal(signal.SIGCONT)
     game.play(lost)
     game.check_history()
 
@@ -128,7 +128,7 @@ def test_a_save_fails_if_the_next_host_has_loaded_since_the_last_poll(game, coun
     successor = other.expect(rf"HostChanged: (?!{NAMES[host]})(\w+) ", since)[1]
     game.running[NAMES.index(successor)].expect("BecomeHost")
 
-    frozen.process.send_signal(signal.SIGCONT)
+    frozen.send_signal(signal.SIGCONT)
     assert frozen.expect(r"late save: (\w+)\n")[1] in ("NotHost", "OutcomeUnknown")
     frozen.expect("(?s)late save.*StopHost")
     assert "stale" not in game.play(host)

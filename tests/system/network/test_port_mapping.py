@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 import signal
-import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -17,10 +16,11 @@ import pytest
 from failover.net.tickets import Ticket
 from tests.support.paths import ROOT
 from tests.support.tiers import long
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import wait_for
 from tests.system.network.support.homes import Home, Place, Router
 from tests.system.network.support.miniupnpd import miniupnpd
 from tests.system.network.support.namespaces import ip
+from tests.system.support.program import Program
 
 PORT = 7777
 PLAYER = """
@@ -49,29 +49,21 @@ trio.run(main)
 """
 
 
-class Player:
+class Player(Program):
     """A member in its own process. Closing its standard input closes the member."""
 
     def __init__(self, place: Place, log: Path, options: dict[str, Any]) -> None:
         self._log = log
         command = [*place.prefix, sys.executable, "-c", PLAYER, json.dumps(options | {"log": str(log)})]
-        self.process = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=ROOT
-        )
+        super().__init__(*command, cwd=ROOT, stderr=None)
 
     def ask(self, command: str) -> Any:
-        print(command, file=self.process.stdin, flush=True)
-        line = self.process.stdout.readline()
-        assert line, f"the member exited: {self.log()}"
-        return json.loads(line)
+        self.type(command)
+        return json.loads(self.next_line()[0])
 
     def addresses(self) -> list[str]:
         """Return the member's own addresses in a new ticket."""
         return addresses_in(self.ask("invite"))
-
-    def close(self) -> None:
-        self.process.stdin.close()
-        assert self.process.wait(DEADLINE_S) == 0
 
     def log(self) -> str:
         return self._log.read_text()
@@ -88,10 +80,7 @@ def start(open_homes, require, tmp_path: Path) -> Iterator[Callable[..., Player]
     with ExitStack() as stack:
 
         def start_player(place: Place, **options: Any) -> Player:
-            player = Player(place, tmp_path / f"{place.namespace}.log", options)
-            stack.enter_context(player.process)
-            stack.callback(player.process.kill)
-            return player
+            return stack.enter_context(Player(place, tmp_path / f"{place.namespace}.log", options))
 
         yield start_player
 
@@ -119,8 +108,8 @@ def test_a_mapping_admits_a_player_from_another_home_is_renewed_and_is_removed(
         router.start()
         wait_for(router.forwarded, "a new mapping after the router's restart")
 
-        guest.close()
-        host.close()
+        assert guest.finish() == 0
+        assert host.finish() == 0
         assert router.forwarded() == {}
 
 
@@ -134,7 +123,7 @@ def test_two_members_with_the_same_port_in_one_home_get_separate_mappings(open_h
             players.append(start(place, create=True, port=PORT, port_mapping=True))
             ports.append(int(players[-1].addresses()[0].removeprefix(f"{place.home.public}:")))
         assert router.forwarded() == {ports[0]: f"{first.address}:{PORT}", ports[1]: f"{second.address}:{PORT}"}
-        players[1].close()
+        assert players[1].finish() == 0
         assert router.forwarded() == {ports[0]: f"{first.address}:{PORT}"}
 
 
@@ -144,7 +133,7 @@ def test_ctrl_c_removes_the_mapping(open_homes, start, tmp_path):
         host = start(here, create=True, port_mapping=True)
         host.ask("invite")
         assert len(router.forwarded()) == 1
-        host.process.send_signal(signal.SIGINT)
+        host.send_signal(signal.SIGINT)
         wait_for(lambda: not router.forwarded(), "the mapping to be removed")
 
 
@@ -154,8 +143,7 @@ def test_a_member_that_restarts_after_a_crash_gets_its_public_port_back(open_hom
         for _ in range(2):
             host = start(here, create=True, port=PORT, port_mapping=True)
             assert host.addresses()[0] == f"{here.home.public}:{PORT}"
-            host.process.kill()
-            host.process.wait(DEADLINE_S)
+            host.kill()
 
 
 def test_a_member_maps_its_port_again_on_a_new_network(open_homes, start, tmp_path):

@@ -15,9 +15,10 @@ from demo_game.showcase.verdict import judge
 from failover import sidecar
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Router
+from tests.system.network.support.laptops import start_python
 from tests.system.network.support.miniupnpd import miniupnpd
-from tests.system.network.support.program import Program
 from tests.system.network.support.relayed_cluster import RelayProcess
+from tests.system.support.program import Program
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
@@ -82,18 +83,13 @@ class Internet:
     """Three homes, and a relay that requires an access key."""
 
     def __init__(self, stack: ExitStack, homes, folder: Path) -> None:
-        self._stack, self.folder, self.homes, self._started = stack, folder, homes, 0
+        self._stack, self.folder, self.homes = stack, folder, homes
         *self.places, server = homes.members
         self.server = stack.enter_context(RelayProcess([*server.prefix, "env", "FAILOVER_RELAY_KEY=sesame"]))
         self.address, self.relay = server.address, f"sesame@{server.address}"
 
     def run(self, home: int, *arguments: str, **environment: str) -> Program:
-        self._started += 1
-        program = Program(
-            self.places[home].prefix, self.folder / f"output-{self._started}", arguments, environment
-        )
-        self._stack.callback(program.kill)
-        return program
+        return self._stack.enter_context(start_python(self.places[home].prefix, arguments, environment))
 
     def hexhold(self, home: int, name: str, *arguments: str, **environment: str) -> Program:
         files = (f"--{kind}={self.folder / name}.{kind}" for kind in ("data", "report", "log"))
@@ -131,7 +127,7 @@ def test_hexhold_players_in_three_homes_join_by_code_and_outlive_the_host(intern
         "Cyn": internet.hexhold(2, "Cyn", "bot", code.lower(), *fast, FAILOVER_RELAY=internet.relay),
     }
     host = observer.wait_for_host().pid
-    (victim,) = (name for name, each in players.items() if each.process.pid == host)
+    (victim,) = (name for name, each in players.items() if each.pid == host)
     players[victim].kill()
     killed = time.monotonic()
     wait_for(lambda: all(internet.has_moved(name, killed) for name in players.keys() - {victim}), "more moves")
@@ -163,7 +159,7 @@ def test_hexhold_names_the_cause_of_a_failed_join(internet):
     }
     bots = [internet.hexhold(1, f"Bot{n}", "bot", *how) for n, how in enumerate(attempts.values())]
     for words, bot in zip(attempts, bots, strict=True):
-        assert bot.process.wait(DEADLINE_S) == 1
+        assert bot.wait(DEADLINE_S) == 1
         assert words in bot.output and bot.output.count("\n") == 1
 
 
@@ -191,7 +187,7 @@ def test_a_room_in_three_homes_outlives_its_host_who_then_returns_by_code(intern
         player.type(str(number))
         seats.append(player.expect(r"seat (\d) sees")[1])
     host = observer.wait_for_host().pid
-    (victim,) = (home for home, each in enumerate(players) if each.process.pid == host)
+    (victim,) = (home for home, each in enumerate(players) if each.pid == host)
     players[victim].kill()
     players[victim - 1].type("after")
     players[victim - 1].expect("sees 0 1 2 after\n")
@@ -260,8 +256,8 @@ def test_two_hexhold_players_in_different_homes_are_killed_in_turn(open_internet
         players[victim] = internet.hexhold(*commands[victim])
     wait_for_moves(*players)
     for player in players.values():
-        player.process.terminate()
-        player.process.wait(DEADLINE_S)
+        player.terminate()
+        player.wait(DEADLINE_S)
     history = {name: records(name) for name in players}
     verdict = judge(history)
     assert (verdict.lost, verdict.doubled, verdict.orders_agree) == (0, 0, True)

@@ -17,8 +17,8 @@ import pytest
 from tests.support import readme
 from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
+from tests.system.network.support.laptops import start_python
 from tests.system.network.support.namespaces import inside
-from tests.system.network.support.program import Program
 from tests.unit.rooms.support.examples import EXAMPLES
 
 NAMES = ("Ada", "Ben")
@@ -86,7 +86,6 @@ class Table(ExitStack):
         self.folder = shutil.copytree(EXAMPLES, folder / "examples")
         for name, source in PRINTED.items():
             (self.folder / name).write_text(source, encoding="utf-8")
-        self.started = []
         self.code = ""
 
     def run(self, laptop, *arguments):
@@ -101,10 +100,7 @@ class Table(ExitStack):
         }
         # A shell's background job inherits an ignored SIGINT, unlike a program in a player's terminal.
         prefix = [*inside(self.lan.namespaces[NAMES.index(laptop)]), "env", "--default-signal=INT"]
-        program = Program(prefix, self.folder / f"output-{len(self.started)}", command, environment)
-        self.callback(program.kill)
-        self.started.append(program)
-        return program
+        return self.enter_context(start_python(prefix, command, environment))
 
     def start(self, name):
         program = self.run(name, name, self.sample.port, self.code)
@@ -132,7 +128,7 @@ class Table(ExitStack):
     def quit(self, player):
         if self.sample.has_window:
             player.type("close")
-            assert player.process.wait(DEADLINE_S) == 0, player.output
+            assert player.wait(DEADLINE_S) == 0, player.output
         else:
             interrupt(player)
 
@@ -148,15 +144,15 @@ def expect_host(player, name, since=0):
 
 
 def interrupt(player):
-    player.process.send_signal(signal.SIGINT)
-    player.process.wait(DEADLINE_S)
+    player.send_signal(signal.SIGINT)
+    player.wait(DEADLINE_S)
     assert "Traceback" not in player.output
     assert player.output.endswith("Stopped.\n")
 
 
 def only_line(program):
     """Wait until a program has failed, and return all that it has printed."""
-    assert program.process.wait(DEADLINE_S) == 1, program.output
+    assert program.wait(DEADLINE_S) == 1, program.output
     assert len(program.output.splitlines()) == 1, program.output
     return program.output
 
@@ -199,7 +195,7 @@ def test_a_player_resumes_alone_and_can_end_the_split_that_follows(table, name, 
 @pytest.mark.parametrize("name", ["own-server"])
 def test_a_real_time_server_splits_without_any_input(table, observer):
     ada, ben = table.gather()
-    pids = [ada.process.pid, ben.process.pid]
+    pids = [ada.pid, ben.pid]
     generation = observer.wait_for_pair(pids).generation
     table.lan.drop_incoming(0, {1})
     table.lan.drop_incoming(1, {0})

@@ -22,10 +22,8 @@ pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 class Player(Window):
     def __init__(self, display, programs, script, name, *arguments):
-        self.programs = programs
-        self.number = len(programs.running)
-        programs.start(str(EXAMPLES / "bumpers" / script), name, *arguments)
-        super().__init__(display, programs.running[self.number], Path(), name)
+        program = programs.start(str(EXAMPLES / "bumpers" / script), name, *arguments)
+        super().__init__(display, program, Path(), name)
 
     @property
     def id(self):
@@ -33,8 +31,8 @@ class Player(Window):
         return wait_for(lambda: self.display.run(*search).strip(), f"{self.name}'s window")
 
     def shown(self, key):
-        self.programs.type(self.number, "")
-        return json.loads(self.programs.expect(self.number, "Frame: (.*)")[1])[key]
+        self.process.type("")
+        return json.loads(self.process.next_line("Frame: (.*)")[1])[key]
 
     def wait(self, key, condition):
         wait_for(lambda: condition(self.shown(key)), lambda: f"a change of {self.name}'s {key}: {self.shown(key)}")

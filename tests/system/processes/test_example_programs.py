@@ -4,29 +4,19 @@ from __future__ import annotations
 
 import re
 import urllib.request
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 
 from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
-from tests.system.processes.support.example_runner import Programs
+from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
 EXAMPLES = ROOT / "docs" / "examples"
-
-
-@contextmanager
-def programs(script: Path) -> Iterator[Programs]:
-    running = Programs(script)
-    try:
-        yield running
-    finally:
-        running.close()
 
 
 def local(source: Path, folder: Path, *replaced: tuple[str, str]) -> Path:
@@ -44,16 +34,16 @@ def test_the_counter_keeps_counting_when_the_host_is_killed(tmp_path, observer):
     script = local(
         EXAMPLES / "counter.py", tmp_path, ("create=ticket is None", 'create=ticket is None, bind="127.0.0.1"')
     )
-    with programs(script) as counters:
+    with closing(Terminals(script)) as counters:
         counters.start(str(tmp_path / "a.db"))
-        _, ticket = counters.wait_for(lambda number, line: line.startswith("failover1-"))
+        ticket = counters.expect(0, "^failover1-.*")[0]
         counters.start(str(tmp_path / "b.db"), ticket)
         counters.start(str(tmp_path / "c.db"), ticket)
         observer.wait_for_host()
-        counters.wait_for(lambda number, line: number == 2 and line == "a hosts")
-        _, before = counters.wait_for(lambda number, line: number == 2 and line.isdecimal())
+        counters.expect(2, "^a hosts$")
+        before = int(counters.expect(2, r"^\d+$")[0])
         counters.running[0].kill()
-        counters.wait_for(lambda number, line: number == 1 and line.isdecimal() and int(line) > int(before) + 6)
+        wait_for(lambda: int(counters.expect(1, r"^\d+$")[0]) > before + 6, "the count to continue")
 
 
 def test_the_web_service_fails_over_and_keeps_its_visitor_count(tmp_path, monkeypatch, observer):
@@ -70,13 +60,13 @@ def test_the_web_service_fails_over_and_keeps_its_visitor_count(tmp_path, monkey
     def visit() -> int:
         return wait_for(try_visit, "a member to serve the page")
 
-    with programs(script) as service:
+    with closing(Terminals(script)) as service:
         for port in ports:
             service.start(str(port))
-        first, _ = service.wait_for(lambda number, line: line == "this one serves the page")
+        first, _ = service.expect_any("^this one serves the page$")
         assert [visit(), visit()] == [1, 2]
         observer.wait_for_host()
         service.running[first].kill()
-        second, _ = service.wait_for(lambda number, line: line == "this one serves the page")
+        second, _ = service.expect_any("^this one serves the page$")
         assert second != first
         assert visit() == 3

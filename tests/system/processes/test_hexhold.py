@@ -10,9 +10,8 @@ import signal
 import socket
 import subprocess
 import sys
-import threading
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import psutil
@@ -20,23 +19,22 @@ import pytest
 
 from demo_game.play import journal as records
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
+from tests.system.support.program import Program
 
 GAME = (sys.executable, "-m", "demo_game")
 
 
-class Terminal:
+class Terminal(Program):
     """One player's process and its journal."""
 
-    def __init__(self, folder: Path, name: str, command: str, ticket: str | None = None) -> None:
+    def __init__(self, folder: Path, name: str, command: str, ticket: str | None = None, **streams) -> None:
         self.journal = folder / f"{name}.jsonl"
         options = ["--headless", "--name", name, "--data", str(folder / name), "--report", str(self.journal)]
         options += ["--bind", "127.0.0.1", "--pace", "0.02", "--heartbeat", "0.05"]
         if command == "host":
             options += ["--players", "4", "--map", "small"]
         environment = os.environ | ({"FAILOVER_TICKET": ticket} if ticket else {})
-        self.process = subprocess.Popen(
-            [*GAME, command, *options], env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
-        )
+        super().__init__(*GAME, command, *options, env=environment, stderr=None, **streams)
 
     def records(self, kind: str) -> list[dict]:
         if not self.journal.exists():
@@ -52,17 +50,8 @@ class Terminal:
 
 @pytest.fixture
 def terminals(tmp_path, observer):
-    started: list[Terminal] = []
-
-    def start(name: str, command: str, ticket: str | None = None) -> Terminal:
-        terminal = Terminal(tmp_path, name, command, ticket)
-        started.append(terminal)
-        return terminal
-
-    yield start
-    for terminal in started:
-        terminal.process.kill()
-        terminal.process.communicate()
+    with ExitStack() as stack:
+        yield lambda *arguments, **streams: stack.enter_context(Terminal(tmp_path, *arguments, **streams))
 
 
 @pytest.mark.long  # the showcase below includes the same scenario
@@ -73,15 +62,14 @@ def test_the_game_continues_when_the_host_quits_and_when_the_next_host_is_killed
     wait_for(lambda: all(len(player.records("answer")) > 20 for player in players), "all players to make moves")
 
     observer.wait_for_host()
-    ada.process.send_signal(signal.SIGINT)
-    assert ada.process.wait(DEADLINE_S) == 0
+    ada.send_signal(signal.SIGINT)
+    assert ada.wait(DEADLINE_S) == 0
     left, survivors = time.monotonic(), players[1:]
     wait_for(lambda: all(player.accepted_after(left) for player in survivors), "moves after Ada quit")
     pid = observer.wait_for_host().pid
-    (host,) = (player for player in survivors if player.process.pid == pid)
+    (host,) = (player for player in survivors if player.pid == pid)
 
-    host.process.kill()
-    host.process.wait()
+    host.kill()
     killed = time.monotonic()
     survivors.remove(host)
     wait_for(lambda: all(len(player.accepted_after(killed)) > 5 for player in survivors), "moves after the kill")
@@ -154,39 +142,23 @@ def test_a_killed_showcase_leaves_no_process_even_if_a_player_is_frozen(tmp_path
             for process in leftovers():
                 with suppress(psutil.NoSuchProcess):
                     process.kill()
-    assert bystander.process.poll() is None
+    assert bystander.poll() is None
 
 
 def test_a_short_code_admits_a_player_and_stays_out_of_command_lines_and_logs(terminals, tmp_path):
     """Every local user can read a secret on a command line; see croc's CVE-2023-43621."""
     command = [*GAME, "host", "--name", "Ada", "--data", str(tmp_path / "Ada"), "--bind", "127.0.0.1"]
     command += ["--map", "small", "--players", "2", "--log", str(tmp_path / "log")]
-    ada = subprocess.Popen(
-        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=os.environ | {"COLUMNS": "2000"}
-    )
-    read: list[str] = []
-    rest = threading.Thread(target=ada.stdout.read, daemon=True)
-    try:
-        while "Players on this network can join with the code:" not in "".join(read[-1:]):
-            read.append(ada.stdout.readline())
-            assert read[-1], "the host exited before printing a code"
-        code = read[-1].split()[-1]
-        ticket = next(line for line in read if "demo-game join" in line).split()[-1]
-        rest.start()
+    with Program(*command, env=os.environ | {"COLUMNS": "2000"}, stderr=None) as ada:
+        ticket = ada.next_line(r"demo-game join.* (\S+)$")[1]
+        code = ada.next_line(r"Players on this network can join with the code: +(\S+)$")[1]
         bob = terminals("Bob", "join", code.lower())
         wait_for(lambda: bob.records("answer"), "Bob to join the table")
-        for process in (ada, bob.process):
+        for process in (ada, bob):
             seen = Path(f"/proc/{process.pid}/cmdline").read_bytes().lower() if sys.platform == "linux" else b""
             assert code.lower().encode() not in seen and ticket[10:30].encode() not in seen
         logged = (tmp_path / "log").read_text()
         assert code not in logged and ticket[10:30] not in logged
-    finally:
-        ada.kill()
-        ada.wait()
-        if rest.ident is not None:
-            rest.join()
-        ada.stdin.close()
-        ada.stdout.close()
 
 
 @pytest.mark.parametrize(
@@ -245,10 +217,10 @@ def test_a_storage_file_in_use_produces_a_one_line_error(terminals, tmp_path):
 
 
 def test_a_headless_host_prints_a_ticket_that_others_can_join_with(terminals, tmp_path):
-    ada = terminals("Ada", "host")
-    line = ada.process.stdout.readline()  # must be flushed at once, even though stdout is a pipe
+    ada = terminals("Ada", "host", stdout=subprocess.PIPE)
+    line = ada.stdout.readline()  # must be flushed at once, even though stdout is a pipe
     assert re.fullmatch(r"Ticket: failover1-[a-z2-7]+\n", line)
-    ada.process.stdout.close()
+    ada.stdout.close()
     terminals("Björn", "join", line.removeprefix("Ticket: ").strip())
     wait_for(lambda: [each for each in ada.events() if each.get("name") == "Björn"], "Björn joins")
 
@@ -268,8 +240,7 @@ def test_a_damaged_storage_file_is_reported_and_not_modified(tmp_path):
 def test_joining_an_unresponsive_host_produces_a_one_line_error(terminals):
     ada = terminals("Ada", "host")
     ticket = wait_for(lambda: ada.records("ticket"), "a ticket")[0]["ticket"]
-    ada.process.kill()
-    ada.process.wait()
+    ada.kill()
     command = [*GAME, "join", ticket, "--headless", "--bind", "127.0.0.1"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert done.returncode == 1

@@ -6,7 +6,7 @@ import logging
 import shutil
 import subprocess
 import sys
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 
 import psutil
 import pytest
@@ -14,7 +14,7 @@ import trio
 
 from failover.node.hosting.sleep_notification import watch_sleep
 from tests.support.waiting import DEADLINE_S, until, wait_for
-from tests.system.processes.support.example_runner import Programs
+from tests.system.processes.support.example_runner import Terminals
 
 if sys.platform != "linux":
     pytest.skip("logind exists only on Linux", allow_module_level=True)
@@ -164,10 +164,9 @@ def test_a_host_hands_over_before_sleep_and_votes_again_after_waking(logind, obs
     # Without this, a member that missed the wake-up would still vote again after half a minute.
     never_give_up = "import failover.node.node; failover.node.node.SLEEP_EXPECTED_S = 1e6"
     (tmp_path / "member.py").write_text(never_give_up + MEMBER, encoding="utf-8")
-    programs = Programs(tmp_path / "member.py")
-    try:
+    with closing(Terminals(tmp_path / "member.py")) as programs:
         programs.start(str(tmp_path / "laptop.db"))
-        _, ticket = programs.wait_for(lambda _, line: line.startswith("failover1-"))
+        ticket = programs.expect(0, "^failover1-.*")[0]
         monkeypatch.setenv("DBUS_SYSTEM_BUS_ADDRESS", f"unix:path={tmp_path}/none")  # the others stay awake
         for name in ("b.db", "c.db"):
             programs.start(str(tmp_path / name), ticket)
@@ -176,8 +175,9 @@ def test_a_host_hands_over_before_sleep_and_votes_again_after_waking(logind, obs
         wait_for(lambda: logind.inhibitors() == 1, "the inhibitor")
 
         logind.announce(True)
-        _, cause = programs.wait_for(lambda number, line: number != 0 and line != "founded")
-        assert cause == "handed over"
+        others = (programs.running[1], programs.running[2])
+        causes = wait_for(lambda: [line for each in others for line in each.lines if line != "founded"])
+        assert causes[0] == "handed over"
         wait_for(lambda: logind.inhibitors() == 0, "the release of the inhibitor")
         wait_for(lambda: any(r.is_host and r.pid != laptop and r.voters < 3 for r in observer.reports()))
         # The laptop publishes its status only periodically, so its last report may still claim the host role.
@@ -186,5 +186,3 @@ def test_a_host_hands_over_before_sleep_and_votes_again_after_waking(logind, obs
         logind.announce(False)
         assert observer.wait_for_host(voters=3).pid != laptop
         wait_for(lambda: logind.inhibitors() == 1, "a new inhibitor")
-    finally:
-        programs.close()

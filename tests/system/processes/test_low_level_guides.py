@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import re
+import signal
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from tests.support.paths import ROOT
-from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S
-from tests.system.processes.support.example_runner import Programs
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
+from tests.system.processes.support.example_runner import Terminals
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
@@ -69,46 +71,36 @@ def test_the_host_refuses_another_game_a_third_player_and_a_latecomer(tmp_path):
 def test_three_counters_over_tcp_continue_when_the_host_is_killed(tmp_path):
     for name, text in zip(("tcp.py", "play.py"), examples("custom-transport.md"), strict=True):
         (tmp_path / name).write_text(text, encoding="utf-8")
-    programs = Programs(tmp_path / "play.py")
-    try:
+    with closing(Terminals(tmp_path / "play.py")) as programs:
         programs.start()
-        _, ticket = programs.wait_for(lambda number, line: line.startswith("failover1-"))
+        ticket = programs.expect(0, "^failover1-.*")[0]
         programs.start(ticket)
         programs.start(ticket)
-        host, line = programs.wait_for(lambda number, line: line.endswith("host, failures tolerated: 1"))
-        programs.running[host].kill()
-        before = int(line.split()[0])
-        programs.wait_for(lambda number, line: number != host and "host" in line)
-        for other in {0, 1, 2} - {host}:
-            programs.wait_for(
-                lambda number, line, other=other: number == other and int(line.split()[0]) > before + 5
-            )
-    finally:
-        programs.close()
+        host, match = programs.expect_any(r"^(\d+) .*host, failures tolerated: 1$")
+        programs.skip_lines()
+        survivors = programs.kill(programs.running[host].pid)
+        assert len(survivors) == 2
+        programs.expect_any("host")
+        programs.skip_lines()
+        for other in survivors:
+            wait_for(lambda other=other: int(programs.expect(other, r"^\d+")[0]) > int(match[1]) + 5)
 
 
 def test_asyncio_counters_continue_when_the_host_receives_sigterm(tmp_path, observer):
     script = tmp_path / "counter.py"
     script.write_text(examples("asyncio.md")[0], encoding="utf-8")
-    programs = Programs(script)
-
-    def counts(by: int):
-        return lambda number, line: number == by and line.isdecimal()
-
-    try:
+    with closing(Terminals(script)) as programs:
         programs.start(str(tmp_path / "ada.db"))
-        _, ticket = programs.wait_for(lambda number, line: line.startswith("failover1-"))
+        ticket = programs.expect(0, "^failover1-.*")[0]
         for number, name in enumerate(("ben", "cyn"), 1):
             programs.start(str(tmp_path / f"{name}.db"), ticket)
-            programs.wait_for(counts(number))  # the ticket lists only Ada, so both must join before she exits
+            programs.expect(number, r"^\d+$")  # the ticket lists only Ada, so both must join before she exits
         observer.wait_for_host()
-        programs.running[0].terminate()
-        assert programs.running[0].wait(DEADLINE_S) == 0
-        programs.wait_for(lambda number, line: line in ("ben hosts", "cyn hosts"))
+        assert programs.running[0].stop(signal.SIGTERM) == 0
+        programs.expect_any("^(ben|cyn) hosts$")
+        programs.skip_lines()
         for other in (1, 2) * 3:
-            programs.wait_for(counts(other))
-    finally:
-        programs.close()
+            programs.expect(other, r"^\d+$")
 
 
 def run_block(page: str, number: int, folder: Path) -> list[str]:

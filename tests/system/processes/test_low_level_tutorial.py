@@ -6,12 +6,9 @@ import importlib
 import os
 import random
 import re
-import subprocess
 import sys
-import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -19,6 +16,7 @@ import pytest
 from failover.testing import Command, check_deterministic
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
+from tests.system.support.program import Program
 
 PAGE = ROOT / "docs" / "low-level" / "tutorial.md"
 PROGRAMS = ("tag_trio.py", "tag_loop.py")
@@ -40,29 +38,16 @@ def save_example(folder: Path) -> None:
         (folder / name).write_text(code, encoding="utf-8")
 
 
-class Terminal:
-    """A running program, with its standard input and every line that it has printed."""
+class Terminal(Program):
+    """One player's program."""
 
     def __init__(self, script: Path, *arguments: str) -> None:
-        command = [sys.executable, "-u", "-W", "error", str(script), *arguments]
-        pipe = subprocess.PIPE
-        self.process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True)
-        self.lines: list[str] = []
-        self.answers: list[str] = []
+        super().__init__(sys.executable, "-u", "-W", "error", script, *arguments)
         self.typed = 0
-        self._reader = threading.Thread(target=self._read, daemon=True)
-        self._reader.start()
 
-    def _read(self) -> None:
-        with self.process.stdout:
-            for line in self.process.stdout:
-                self.lines.append(line.rstrip("\n"))
-                if STEP.fullmatch(line.strip()) or REFUSED.fullmatch(line.strip()):
-                    self.answers.append(line.strip())
-
-    def type(self, text: str) -> None:
-        self.process.stdin.write(f"{text}\n")
-        self.process.stdin.flush()
+    @property
+    def answers(self) -> list[str]:
+        return [line for line in self.lines if STEP.fullmatch(line) or REFUSED.fullmatch(line)]
 
     def press(self, key: str) -> None:
         """Send a game key, to which the program responds with one line."""
@@ -70,7 +55,7 @@ class Terminal:
         self.typed += 1
 
     def wait_for(self, what: str, found: Callable[[], object]) -> object:
-        return wait_for(found, lambda: f"{what}; the program printed:\n{self.printed()}")
+        return wait_for(found, lambda: f"{what}; the program printed:\n{self.output}")
 
     def wait_for_line(self, pattern: re.Pattern[str], since: int = 0) -> re.Match[str]:
         return self.wait_for(
@@ -96,21 +81,6 @@ class Terminal:
         """Return the lines that the page does not document, such as a traceback."""
         told = (STREET, HOSTS, STEP, REFUSED, WARNING, TICKET)
         return [text for text in self.lines if text != GREETING and not any(each.fullmatch(text) for each in told)]
-
-    def printed(self) -> str:
-        return "\n".join(self.lines)
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        self._reader.join()
-        with suppress(BrokenPipeError):  # the program may have left input unread
-            self.process.stdin.close()
-
-    def end(self) -> int:
-        """Close standard input, which makes the program exit cleanly, and return its exit status."""
-        self.process.stdin.close()
-        return self.process.wait(DEADLINE_S)
 
 
 class Table:
@@ -139,7 +109,7 @@ class Table:
         wanted = {terminal: len(terminal.steps()) + steps for terminal in self.playing.values()}
         until = time.monotonic() + DEADLINE_S
         while any(len(terminal.steps()) < count for terminal, count in wanted.items()):
-            assert time.monotonic() < until, "\n\n".join(terminal.printed() for terminal in wanted)
+            assert time.monotonic() < until, "\n\n".join(terminal.output for terminal in wanted)
             for terminal in wanted:
                 terminal.press(self.dice.choice("ad"))
                 terminal.wait_for_answers()
@@ -224,7 +194,7 @@ def test_the_last_player_is_warned_of_quorum_loss_and_can_exit_cleanly(table, ob
     table.playing["ada"].kill()
     ben.kill()
     assert cyn.wait_for_line(WARNING)["reachable"] == "1"
-    assert cyn.end() == 0
+    assert cyn.finish() == 0
     assert cyn.strange() == []
 
 

@@ -2,49 +2,37 @@
 
 from __future__ import annotations
 
-import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 
 import failover
 from failover.machines import start_queue
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
+from tests.system.support.program import Program
 
 JOBS_EACH = 40
 """Jobs enqueued before each kill, so that work is still pending when the kill happens."""
 JOBS = 3 * JOBS_EACH
 
 
-class Takers:
+class Takers(ExitStack):
     """Consumer processes and their journals."""
 
     def __init__(self, folder: Path) -> None:
+        super().__init__()
         self.folder = folder
-        self.running: dict[str, subprocess.Popen[str]] = {}
+        self.running: dict[str, Program] = {}
 
     def start(self, name: str, ticket: str) -> list[str]:
-        """Start a consumer, wait until it is ready, and return the lines that it printed before that."""
+        """Start a consumer, wait until it is ready, and return the lines that it has printed."""
         command = [sys.executable, "-W", "error", "-m", "tests.system.processes.programs.queue_worker"]
         files = [str(self.folder / f"{name}.db"), str(self.folder / f"{name}.journal")]
-        program = self.running[name] = subprocess.Popen(
-            [*command, *files, ticket], stdout=subprocess.PIPE, text=True, cwd=ROOT
-        )
-        said = []
-        while (line := program.stdout.readline().strip()) != "ready":
-            assert line, "the consumer exited before it was ready"
-            said.append(line)
-        return said
-
-    def kill(self, name: str) -> None:
-        """Kill a consumer with SIGKILL."""
-        program = self.running.pop(name)
-        program.kill()
-        program.wait()
-        program.stdout.close()
+        program = self.running[name] = self.enter_context(Program(*command, *files, ticket, cwd=ROOT, stderr=None))
+        program.next_line("^ready$")
+        return program.lines
 
     def notes(self, what: str) -> Counter[str]:
         """Count the journal lines of the given kind for each job."""
@@ -52,18 +40,8 @@ class Takers:
         return Counter(line.removeprefix(f"{what} ") for line in lines if line.startswith(f"{what} "))
 
 
-@contextmanager
-def takers_in(folder: Path) -> Iterator[Takers]:
-    takers = Takers(folder)
-    try:
-        yield takers
-    finally:
-        for name in list(takers.running):
-            takers.kill(name)
-
-
 def test_every_job_is_completed_while_consumers_and_hosts_are_killed(tmp_path):
-    with takers_in(tmp_path) as takers:
+    with Takers(tmp_path) as takers:
         ticket, *_ = takers.start("ann", "found")
         takers.start("bob", ticket)
         with start_queue(storage=tmp_path / "boss.db", ticket=ticket, bind="127.0.0.1") as boss:
@@ -72,7 +50,7 @@ def test_every_job_is_completed_while_consumers_and_hosts_are_killed(tmp_path):
             for name in ("ann", "bob", "ann"):
                 puts.extend([boss.put("jobs", len(puts) + number, timeout=60) for number in range(JOBS_EACH)])
                 wait_for(lambda: len(takers.notes("done")) >= len(puts) - 30, "some of these jobs")
-                takers.kill(name)
+                takers.running[name].kill()
                 takers.start(name, "again")
             numbers = [put.result(60) for put in puts]
             wait_for(lambda: boss.view.ready_count + boss.view.held_count == 0)

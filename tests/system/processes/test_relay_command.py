@@ -21,7 +21,7 @@ def test_members_meet_across_ipv4_and_ipv6_and_the_metrics_show_it(monkeypatch, 
     require(socket.has_dualstack_ipv6(), "this computer has no IPv6")
     monkeypatch.setenv("FAILOVER_RELAY_KEY", " s3same\r\n")
     with RelayProcess((), "--port", "0", "--metrics", "127.0.0.1:0") as relay:
-        metrics_at = relay.lines[0].partition("http://")[2].partition("/")[0]
+        metrics_at = relay.process.lines[0].partition("http://")[2].partition("/")[0]
         monkeypatch.setenv("FAILOVER_RELAY", f"s3same@localhost:{relay.port}")
         with failover.start_member(Ledger(), create=True, bind="127.0.0.1") as ada:
             code = ada.short_code().result(DEADLINE_S)
@@ -34,7 +34,7 @@ def test_members_meet_across_ipv4_and_ipv6_and_the_metrics_show_it(monkeypatch, 
                 assert metrics["failover_relay_members"] == 2
                 assert metrics["failover_relay_forwarded_bytes_total"] > 2_000
         wait_for(lambda: read_metrics(metrics_at)["failover_relay_members"] == 0, "the members to say goodbye")
-        assert "s3same" not in "".join(relay.lines)
+        assert "s3same" not in relay.process.output
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the relay sets its source address only on Linux")
@@ -56,8 +56,7 @@ def test_the_command_in_the_systemd_unit_starts_and_stops_cleanly():
     _, command, *arguments = line.replace(":7791", ":0").split()
     assert command == "relay"
     with RelayProcess((), *arguments, "--port", "0") as relay:
-        relay.process.send_signal(signal.SIGTERM)
-        assert relay.process.wait(DEADLINE_S) == 0
+        assert relay.process.stop(signal.SIGTERM) == 0
 
 
 @pytest.mark.parametrize(

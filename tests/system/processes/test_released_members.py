@@ -40,5 +40,5 @@ def test_a_mixed_cluster_keeps_counting_when_its_creator_is_killed_and_upgraded(
     assert resumed > before
     wait_for(lambda: next_total(1) > resumed, "the current member to continue")
     wait_for(lambda: next_total(2) > resumed, "the released member to continue")
-    totals = [line for lines in counters.lines.values() for line in lines if line.isdecimal()]
+    totals = [line for each in counters.running.values() for line in each.lines if line.isdecimal()]
     assert len(totals) == len(set(totals)), "a total was printed twice"

@@ -14,7 +14,7 @@ from failover.rooms.protocol.changes import decode_room_untrusted, encode_room
 from failover.rooms.protocol.released import FIELDS, Carrier, OlderHost
 from failover.rooms.protocol.versions import FIELDS_VERSION
 from failover.rooms.values.conversion import decode_untrusted
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import wait_for
 from tests.system.processes.programs import released_host
 from tests.system.processes.support.example_runner import Terminals
 from tests.unit.rooms.support.driver import Driver
@@ -70,13 +70,11 @@ def test_a_released_host_treats_each_field_as_the_table_states(released, column,
 
 class Player:
     def __init__(self, terminals, *arguments):
-        self._terminals = terminals
-        self._number = len(terminals.running)
-        terminals.start(*arguments)
+        self._program = terminals.start(*arguments)
         self.greeting = self._read()
 
     def ask(self, expression):
-        self._terminals.type(self._number, expression)
+        self._program.type(expression)
         return self._read()
 
     def until(self, expression):
@@ -90,12 +88,10 @@ class Player:
         return int(self.ask("room.send(Skipping.throw).result()"))
 
     def close(self):
-        process = self._terminals.running[self._number]
-        process.stdin.close()
-        assert process.wait(DEADLINE_S) == 0
+        assert self._program.finish() == 0
 
     def _read(self):
-        return self._terminals.expect(self._number, "^= (.*)")[1]
+        return self._program.next_line("^= (.*)")[1]
 
 
 @pytest.fixture

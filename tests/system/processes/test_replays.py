@@ -7,10 +7,9 @@ import re
 import signal
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -21,11 +20,12 @@ from demo_game.replay.verify import compare, verify
 from demo_game.table.commands import Attack, decode_order_untrusted
 from tests.support.power_cut import kill_silently
 from tests.support.waiting import DEADLINE_S, wait_for
+from tests.system.support.program import Program
 
 GAME = (sys.executable, "-m", "demo_game")
 
 
-class Player:
+class Player(Program):
     """A headless player that saves its games."""
 
     def __init__(self, folder: Path, name: str, *arguments: str, ticket: str = "") -> None:
@@ -43,9 +43,7 @@ class Player:
             "0.1",
         ]
         environment = os.environ | ({"FAILOVER_TICKET": ticket} if ticket else {})
-        self.process = subprocess.Popen(
-            [*GAME, *arguments, *options], env=environment, stderr=subprocess.PIPE, text=True
-        )
+        super().__init__(*GAME, *arguments, *options, env=environment)
 
     def records(self, kind: str) -> list[dict]:
         if not self.journal.exists():
@@ -66,14 +64,6 @@ class Player:
     def answers_since(self, moment: float) -> int:
         return sum(record["time"] > moment for record in self.records("answer"))
 
-    def end(self, number: signal.Signals) -> int:
-        self.process.send_signal(number)
-        return self.process.wait(DEADLINE_S)
-
-    def close(self) -> None:
-        self.process.kill()
-        self.process.communicate()
-
 
 @pytest.fixture
 def stack(relaxed_timing) -> Iterator[ExitStack]:
@@ -82,18 +72,16 @@ def stack(relaxed_timing) -> Iterator[ExitStack]:
 
 
 def start(stack: ExitStack, *arguments, **options) -> Player:
-    player = Player(*arguments, **options)
-    stack.callback(player.close)
-    return player
+    return stack.enter_context(Player(*arguments, **options))
 
 
 def kill_the_host(players: list[Player], *, silently: bool = False) -> Player:
     """Kill the current host. On a busy computer, that may no longer be the first player."""
     host = wait_for(lambda: next((player for player in players if player.is_host()), None), "a host")
     if silently:
-        kill_silently(host.process)
+        kill_silently(host)
     else:
-        host.end(signal.SIGKILL)
+        host.kill()
     return host
 
 
@@ -140,49 +128,14 @@ def test_the_replays_of_a_game_whose_host_was_killed_are_valid_and_agree(stack, 
     )
 
     for player in players:
-        assert player.end(signal.SIGTERM) == 0
+        assert player.stop(signal.SIGTERM) == 0
         assert verify(load_untrusted(player.replay_file)).is_valid, "the replay saved on exit is invalid"
 
 
-class Witness:
-    """A `demo-game witness` process and its output."""
-
-    def __init__(self, folder: Path, ticket: str = "") -> None:
-        command = [*GAME, "witness", "--data", str(folder), "--bind", "127.0.0.1"]
-        self.process = subprocess.Popen(
-            command,
-            env=os.environ | {"FAILOVER_TICKET": ticket, "PYTHONUNBUFFERED": "1"},
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
-        self.lines: list[str] = []
-        self._reader = threading.Thread(target=self._read, daemon=True)
-        self._reader.start()
-
-    def _read(self) -> None:
-        for line in self.process.stdout:
-            self.lines.append(line.rstrip("\n"))
-
-    def wait_for(self, words: str) -> None:
-        wait_for(lambda: any(words in line for line in self.lines), lambda: f"{words!r} in {self.lines}")
-
-    def end(self, number: signal.Signals) -> int:
-        self.process.send_signal(number)
-        status = self.process.wait(DEADLINE_S)
-        self._reader.join(DEADLINE_S)
-        return status
-
-
-@contextmanager
-def witness(folder: Path, ticket: str = "") -> Iterator[Witness]:
-    opened = Witness(folder, ticket)
-    try:
-        yield opened
-    finally:
-        opened.end(signal.SIGKILL)
-        opened.process.stdout.close()
+def witness(folder: Path, ticket: str = "") -> Program:
+    command = [*GAME, "witness", "--data", folder, "--bind", "127.0.0.1"]
+    environment = os.environ | {"FAILOVER_TICKET": ticket, "PYTHONUNBUFFERED": "1"}
+    return Program(*command, env=environment, stdin=subprocess.DEVNULL)
 
 
 @pytest.mark.long
@@ -192,16 +145,16 @@ def test_two_players_with_a_witness_continue_when_the_host_loses_power(stack, tm
     bjoern = start(stack, tmp_path, "Björn", "join", ticket=ticket)
     wait_for(lambda: ada.has_attacked() or bjoern.has_attacked(), "the first attack")
     third = stack.enter_context(witness(tmp_path / "third", ticket))
-    third.wait_for("Voting as a witness for Ada and Björn")
+    third.expect("Voting as a witness for Ada and Björn")
 
-    assert third.end(signal.SIGTERM) == 0
+    assert third.stop(signal.SIGTERM) == 0
     third = stack.enter_context(witness(tmp_path / "third"))  # resumes from its storage file, without a ticket
-    third.wait_for("Voting as a witness for Ada and Björn")
+    third.expect("Voting as a witness for Ada and Björn")
     observer.wait_for_host()
     host = kill_the_host([ada, bjoern], silently=True)
     killed, survivor = time.monotonic(), bjoern if host is ada else ada
     wait_for(lambda: survivor.answers_since(killed + 0.1) > 2, "the survivor to make moves")
-    assert third.end(signal.SIGINT) == 0
+    assert third.stop(signal.SIGINT) == 0
     assert len(third.lines) == 1, third.lines
-    assert survivor.end(signal.SIGTERM) == 0
+    assert survivor.stop(signal.SIGTERM) == 0
     assert verify(load_untrusted(survivor.replay_file)).is_valid

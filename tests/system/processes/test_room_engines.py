@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from failover.rooms import Player
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
@@ -68,8 +68,7 @@ class Table(Terminals):
 
     def quit(self):
         for number in self.numbers.values():
-            self.running[number].stdin.close()
-            assert self.running[number].wait(DEADLINE_S) == 0
+            assert self.running[number].finish() == 0
 
 
 @pytest.mark.parametrize("port", DETAILS)

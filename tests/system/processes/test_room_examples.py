@@ -61,8 +61,7 @@ def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, obs
     assert find_secret(game, survivor).endswith(f": Ada, {names[survivor]}")
     game.start(host.name, code)
     assert find_secret(game, 3).endswith(f": Ada, {names[survivor]}, {host.name}")
-    game.running[3].stdin.close()
-    assert game.running[3].wait(DEADLINE_S) == 0
+    assert game.running[3].finish() == 0
 
 
 def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(terminals):
@@ -320,12 +319,10 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     game.expect(3, "Room code")
     take_turns(game, range(4), "roll", 1, 40)
     before = shared_state(game, range(4))
-    game.running[0].stdin.close()
-    assert game.running[0].wait(DEADLINE_S) == 0
+    assert game.running[0].finish() == 0
     take_turns(game, (1, 2, 3), "roll", 41, 40)
     shared_state(game, (1, 2, 3))
-    game.running[3].stdin.close()
-    assert game.running[3].wait(DEADLINE_S) == 0
+    assert game.running[3].finish() == 0
     for number, name in ((4, "Ada"), (5, "Dev")):
         game.start(name, code)
         game.expect(number, "Room code")
@@ -347,8 +344,7 @@ def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals,
     start_old(game, "Ben", code)
     assert find_secret(game, 1).endswith(": Ada, Ben")
     for number in (1, 0):
-        game.running[number].stdin.close()
-        assert game.running[number].wait(DEADLINE_S) == 0
+        assert game.running[number].finish() == 0
 
     game.start("Ada", code)
     new_code = game.expect(2, r"Room code: (\S+)")[1]
@@ -406,8 +402,7 @@ def test_the_names_in_a_room_survive_a_host_with_the_released_library(terminals,
         return game.expect(number, "^= (.*)")[1]
 
     def close(number):
-        game.running[number].stdin.close()
-        assert game.running[number].wait(DEADLINE_S) == 0
+        assert game.running[number].finish() == 0
 
     game.start("Ada", "1")
     code = game.expect(0, r"Room code: (\S+)")[1]

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
-from tests.system.processes.support.example_runner import Programs
+from tests.system.processes.support.example_runner import Terminals
 
 EXAMPLE = ROOT / "docs" / "examples" / "shared_counter.py"
 
@@ -45,35 +46,22 @@ def test_the_example_counts_and_resumes_where_it_stopped(tmp_path, script):
 
 def test_three_counters_survive_their_host_which_then_rejoins(tmp_path, script, observer):
     rounds(script, 100_000)
-    seen: list[int] = []
-
-    def counts(by: int):
-        def is_it(number: int, line: str) -> bool:
-            if line.isdecimal():
-                seen.append(int(line))
-            return number == by and line.isdecimal()
-
-        return is_it
-
-    programs = Programs(script)
-    try:
+    with closing(Terminals(script)) as programs:
         programs.start(str(tmp_path / "a.db"))
-        _, ticket = programs.wait_for(lambda number, line: line.startswith("failover1-"))
+        ticket = programs.expect(0, "^failover1-.*")[0]
         for name in ("b.db", "c.db"):
             programs.start(str(tmp_path / name), ticket)
         for number in (0, 1, 2):
-            programs.wait_for(counts(number))
+            programs.expect(number, r"^\d+$")
         survivors = programs.kill(observer.wait_for_host().pid)
-        while not programs.printed.empty():  # only numbers that are printed after the kill show progress
-            counts(-1)(*programs.printed.get())
+        programs.skip_lines()  # only numbers that are printed after the kill show progress
         for other in survivors:
             for _ in range(50):
-                programs.wait_for(counts(other))
+                programs.expect(other, r"^\d+$")
         (killed,) = {0, 1, 2} - set(survivors)
         programs.start(str(tmp_path / f"{'abc'[killed]}.db"))
         for _ in range(10):
-            programs.wait_for(counts(3))
-    finally:
-        programs.close()
+            programs.expect(3, r"^\d+$")
+    seen = [line for each in programs.running.values() for line in each.lines if line.isdecimal()]
     assert len(set(seen)) == len(seen), "a total was printed twice"
     assert len(seen) > 100

@@ -16,6 +16,7 @@ import pytest
 
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
+from tests.system.support.program import Program
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
@@ -47,40 +48,29 @@ with create_room(Count, name="Me") as room:
 """
 
 
-class Try:
+class Try(Program):
     """A running `failover try`. Long limits keep a busy computer from looking like a program with a menu."""
 
     def __init__(self, folder: Path, arguments, has_menu=False, stdin=subprocess.PIPE) -> None:
-        self.log, self.read_to = folder / "output.txt", 0
+        self.read_to = 0
         self.temporary = folder / "temporary"
         self.temporary.mkdir()
         environment = os.environ | {"TMPDIR": str(self.temporary), "PYTHONIOENCODING": "utf-8"}
-        with self.log.open("wb") as log:
-            limits = ["--wait=1", "--timeout-factor=0"] if has_menu else ["--wait=3600", "--timeout-factor=100"]
-            command = [*COMMAND, *limits, *arguments]
-            self.process = subprocess.Popen(
-                command, cwd=folder, env=environment, stdin=stdin, stdout=log, stderr=log, bufsize=0
-            )
-
-    @property
-    def output(self) -> str:
-        return self.log.read_text(encoding="utf-8", errors="replace")
+        limits = ["--wait=1", "--timeout-factor=0"] if has_menu else ["--wait=3600", "--timeout-factor=100"]
+        super().__init__(*COMMAND, *limits, *arguments, cwd=folder, env=environment, stdin=stdin)
 
     def type(self, line: str) -> None:
         self.read_to = len(self.output)
-        self.process.stdin.write(f"{line}\n".encode())
+        super().type(line)
 
     def expect(self, *patterns: str) -> re.Match[str]:
         """Wait for each pattern in the output since the last typed line."""
-        for pattern in map(re.compile, patterns):
-            found = wait_for(
-                lambda: pattern.search(self.output, self.read_to),  # noqa: B023
-                lambda: f"{pattern} in:\n{self.output}",  # noqa: B023
-            )
+        for pattern in patterns:
+            found = super().expect(pattern, self.read_to)
         return found
 
     def descendants(self) -> list[psutil.Process]:
-        return psutil.Process(self.process.pid).children(recursive=True)
+        return psutil.Process(self.pid).children(recursive=True)
 
 
 def is_running(process: psutil.Process) -> bool:
@@ -100,8 +90,7 @@ def start(tmp_path):
 
     yield start
     for each in started:
-        with each.process:
-            each.process.kill()
+        each.kill()
 
 
 def test_a_game_loop_shows_its_rate_its_size_and_its_traffic(start):
@@ -144,7 +133,7 @@ def test_a_game_survives_a_kill_and_an_edit_and_leaves_nothing_behind(start, tmp
 
     processes = game.descendants()
     game.type("q")
-    assert game.process.wait(DEADLINE_S) == 0
+    assert game.wait(DEADLINE_S) == 0
     assert list(game.temporary.iterdir()) == []
     assert not rooms_folder.exists()
     assert observer.bound_ips() <= {"127.0.0.1", "::1"}
@@ -166,7 +155,7 @@ def test_single_keys_work_in_a_terminal_with_an_asyncio_game(start):
         os.write(keyboard, b"\x1bk")
         game.expect(r"Killed \w+, the host", "is now the host")
         os.write(keyboard, b"q")
-        assert game.process.wait(DEADLINE_S) == 0
+        assert game.wait(DEADLINE_S) == 0
         assert termios.tcgetattr(terminal) == before
     finally:
         os.close(keyboard)
@@ -188,7 +177,7 @@ def test_stuck_players_end_when_the_command_is_killed(start):
     game = start("print('stuck')\nimport time\ntime.sleep(3600)", "-n", "2", "game.py", has_menu=True)
     game.expect(r"Ada \| stuck", r"Ben \| stuck")
     processes = game.descendants()
-    game.process.kill()
+    game.kill()
     wait_for(lambda: not any(map(is_running, processes)), "the players to exit")
     assert list(game.temporary.iterdir()) == []
 
@@ -198,7 +187,7 @@ def test_stuck_players_end_when_the_command_is_killed(start):
 )
 def test_a_program_that_cannot_start_is_reported_once(start, program, message):
     game = start("print(", program)
-    assert game.process.wait(DEADLINE_S) == 1
+    assert game.wait(DEADLINE_S) == 1
     assert game.output.count(message) == 1
 
 

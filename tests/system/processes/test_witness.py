@@ -15,7 +15,7 @@ import pytest
 
 from tests.support.instrumentation import RELAXED
 from tests.system.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
-from tests.system.processes.support.witness_process import WitnessProcess
+from tests.system.processes.support.witness_process import start_witness
 from tests.system.support.children import Child
 from tests.system.support.cluster import Cluster
 
@@ -28,8 +28,8 @@ class Trio:
         self.stack = stack
         self.folder = tmp_path / "witness"
         ticket = cluster.host.ask("invite", uses=1)["ticket"]
-        self.witness = stack.enter_context(WitnessProcess(self.folder, tickets=(ticket,)))
-        self.witness.wait_for("joined; listening on")
+        self.witness = stack.enter_context(start_witness(self.folder, ticket))
+        self.witness.expect("joined; listening on")
         self.wait_until_complete()
 
     def wait_until_complete(self) -> None:
@@ -45,8 +45,8 @@ class Trio:
 
     def start_witness_again(self) -> None:
         """Restart the witness from its folder, without a ticket."""
-        self.witness = self.stack.enter_context(WitnessProcess(self.folder))
-        self.witness.wait_for("resumed; listening on")
+        self.witness = self.stack.enter_context(start_witness(self.folder))
+        self.witness.expect("resumed; listening on")
 
 
 @pytest.fixture
@@ -128,7 +128,7 @@ def test_after_both_players_crash_the_first_to_return_hosts_with_all_committed_e
         request(other, f"before {number}")
     host.kill()
     other.kill()
-    three.witness.wait_for("quorum lost")
+    three.witness.expect("quorum lost")
     back, late = (host, other) if first_back == "host" else (other, host)
     three.cluster.forget_member(late)
     back = three.cluster.bring_back(back)
@@ -165,7 +165,7 @@ def test_the_witness_supplies_committed_entries_that_the_surviving_player_lacks(
 @pytest.mark.long  # tests/integration/api/test_witness.py covers this in virtual time
 def test_a_terminated_witness_gives_up_its_vote_and_regains_it_on_restart(three):
     host, other = three.cluster.host, three.cluster.others[0]
-    assert three.witness.terminate() == 0
+    assert three.witness.stop(signal.SIGTERM) == 0
     assert "will resume its games when restarted" in three.witness.lines[-1]
     three.cluster.wait_for(lambda: host.ask("status")["survives"] == 0, "the witness is still a voter")
     request(other, "meanwhile")
@@ -176,9 +176,9 @@ def test_a_terminated_witness_gives_up_its_vote_and_regains_it_on_restart(three)
 @pytest.mark.long
 def test_a_suspended_witness_does_no_harm(three, tmp_path):
     other = three.cluster.others[0]
-    three.witness._process.send_signal(signal.SIGSTOP)
+    three.witness.send_signal(signal.SIGSTOP)
     time.sleep(1.5 * RELAXED.timing.promise_s)
     request(other, "while it sleeps")
-    three.witness._process.send_signal(signal.SIGCONT)
+    three.witness.send_signal(signal.SIGCONT)
     three.wait_until_complete()
     assert check_exactly_once(three.cluster, tmp_path) == 1

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import signal
+
 import pytest
 import trio
 
@@ -11,7 +13,7 @@ from tests.support.instrumentation import RELAXED
 from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.system.processes.programs.worker import Ledger
-from tests.system.processes.support.witness_process import WitnessProcess
+from tests.system.processes.support.witness_process import start_witness
 
 
 @pytest.mark.parametrize("count", [5, *long(20)])
@@ -29,21 +31,21 @@ async def test_one_witness_process_serves_many_games_and_isolates_their_failures
 
     games = [await nursery.start(found) for _ in range(count)]
     tickets = [await game.invite() for game in games]
-    with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path, tickets=tuple(tickets))) as witness:
+    with await trio.to_thread.run_sync(lambda: start_witness(tmp_path, *tickets)) as witness:
         await all_are_witnessed(games)
         await trio.to_thread.run_sync(witness.kill)
     assert len(list(tmp_path.glob("*.db"))) == count
     leaving, damaged, *others = games
     (tmp_path / f"{await name_of(damaged)}.db").write_bytes(b"no storage" * 1000)
-    with await trio.to_thread.run_sync(lambda: WitnessProcess(tmp_path)) as witness:
+    with await trio.to_thread.run_sync(lambda: start_witness(tmp_path)) as witness:
         await all_are_witnessed([leaving, *others])
         (member,) = (info.member for info in leaving.status().members if info.kind == "witness")
         await leaving.remove(member)
-        await trio.to_thread.run_sync(witness.wait_for, "this witness was removed from the game")
+        await trio.to_thread.run_sync(witness.expect, "this witness was removed from the game")
         await all_are_witnessed(others)
         await until(lambda: not is_witnessed(damaged))
         assert sum("move it elsewhere" in line for line in witness.lines) == 1
-        assert await trio.to_thread.run_sync(witness.terminate) == 0
+        assert await trio.to_thread.run_sync(witness.stop, signal.SIGTERM) == 0
 
 
 def is_witnessed(game: failover.Member) -> bool:

@@ -7,7 +7,6 @@ import re
 import shutil
 import signal
 import subprocess
-import threading
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -18,6 +17,7 @@ import psutil
 from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.shipping import godot4
+from tests.system.support.program import Program
 
 NODE_TOOLS = ROOT / "build" / "node"
 ENGINES = ("node", "unity", "godot")
@@ -152,31 +152,15 @@ class Engines:
         assert "SCRIPT ERROR" not in output and "Failover:" not in output, output
 
 
-class Game:
+class Game(Program):
     """A running counter game, observed through its output."""
 
     def __init__(self, command: tuple, home: Path, name: str, *arguments: str, **variables: str) -> None:
-        self.name, self.lines = name, []
-        self.process = subprocess.Popen(
-            [*command, name, *arguments],
-            cwd=home,
-            env=environment_without_python(home) | variables,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            encoding="utf-8",
-            errors="replace",
-        )
-        self._reader = threading.Thread(target=self._read)
-        self._reader.start()
-
-    def _read(self) -> None:
-        with self.process.stdout:
-            for line in self.process.stdout:
-                self.lines.append(line.strip())
+        environment = environment_without_python(home) | variables
+        super().__init__(*command, name, *arguments, cwd=home, env=environment, stdin=subprocess.DEVNULL)
 
     def found(self, pattern: str, since: int = 0) -> list[re.Match[str]]:
-        return [match for line in self.lines[since:] if (match := re.fullmatch(pattern, line))]
+        return [match for line in self.lines[since:] if (match := re.fullmatch(pattern, line.strip()))]
 
     def wait_for(self, pattern: str, since: int = 0, count: int = 1) -> re.Match[str]:
         """Wait until `count` lines from line `since` on match `pattern`, and return the last of them."""
@@ -188,12 +172,11 @@ class Game:
 
     def kill(self) -> None:
         """Kill the game and its sidecar at once, so that the sidecar cannot hand over. The watchdog survives."""
-        if self.process.poll() is None:
-            for process in [*psutil.Process(self.process.pid).children(), self.process]:
+        if self.poll() is None:
+            for process in psutil.Process(self.pid).children():
                 with suppress(ProcessLookupError):
                     os.kill(process.pid, signal.SIGKILL)
-        self.process.wait()
-        self._reader.join()
+        super().kill()
 
 
 @contextmanager

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import signal
-import subprocess
 import sys
 import time
 
@@ -18,10 +17,10 @@ from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
 from tests.system.network.support.lan import Lan
 from tests.system.network.support.namespaces import NoLab, check_machine, inside
+from tests.system.support.program import Program
 from tests.system.ui.support.games import (
     QUICK,
     end_turn,
-    ended,
     game_of,
     host_of,
     hosted,
@@ -210,10 +209,8 @@ def test_two_players_and_a_witness_survive_a_power_cut(screen: Screen) -> None:
         "--data",
         str(screen.folder / "w"),
     ]
-    witness = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    with ended(witness):
-        assert witness.stdout is not None
-        told = witness.stdout.readline()
+    with Program(*command, cwd=ROOT) as witness:
+        told = witness.next_line()[0]
         assert "vot" in told.lower(), told
         windows = [ada, bjorn]
         started(windows)
@@ -234,10 +231,7 @@ def test_two_players_and_a_witness_survive_a_power_cut(screen: Screen) -> None:
 def test_headless_player_reports_its_state_digest(screen: Screen) -> None:
     ada = hosted(screen, players=2)
     command = [sys.executable, "-m", "demo_game", "join", ada.table["ticket"], "--headless", "--name", "Bo"]
-    player = subprocess.Popen(
-        [*command, "--data", str(screen.folder / "bo")], cwd=ROOT, stdout=subprocess.PIPE, text=True
-    )
-    with ended(player):
+    with Program(*command, "--data", screen.folder / "bo", cwd=ROOT, stderr=None):
         ada.sees_words("2 of 2 seats taken")
         started([ada])
         play_until_digests_match([ada], headless=1)

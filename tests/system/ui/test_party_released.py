@@ -17,6 +17,7 @@ import pytest
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.ports import free_ports
+from tests.system.support.program import Program
 from tests.system.ui.support.party import PROGRAM
 
 RELEASE = "454c94c2"
@@ -35,20 +36,16 @@ def released(require, tmp_path_factory):
     return root
 
 
-class Laptop:
+class Laptop(Program):
     def __init__(self, root, probe, *arguments):
         self._probe = probe
         (self.port,) = free_ports(1)
         command = [sys.executable, PROGRAM.with_name("party_room.py"), probe, probe.name, str(self.port)]
-        self._process = subprocess.Popen([*command, *arguments], env=os.environ | {"PYTHONPATH": str(root)})
+        super().__init__(*command, *arguments, stderr=None, env=os.environ | {"PYTHONPATH": str(root)})
 
     def fact(self, name):
         """Wait until a field of the probe file is truthy, and return it."""
         return wait_for(lambda: self._probe.exists() and json.loads(self._probe.read_bytes())[name], name)
-
-    def kill(self):
-        self._process.kill()
-        self._process.wait()
 
 
 @pytest.fixture

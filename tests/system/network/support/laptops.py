@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import re
 import signal
+import sys
 import time
 from contextlib import ExitStack
 
@@ -18,14 +19,22 @@ from demo_game.table.commands import (
     decode_reply_untrusted,
 )
 from tests.support import readme
+from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.network.support.namespaces import inside
-from tests.system.network.support.program import Program
+from tests.system.processes.support.sidecars import game_environment
+from tests.system.support.program import Program
 
 NAMES = "Ada", "Ben", "Cyn"
 COMMANDS = {"ready": Ready, "start": Start, "end": EndTurn}
 FAULTS = "link", "power", "freeze", "address"
 """With "address", the laptop loses its link, and returns with a new address."""
+
+
+def start_python(prefix, arguments, environment) -> Program:
+    """Run Python in the network namespace that the command `prefix` enters."""
+    environment = game_environment() | {"COLUMNS": "200"} | environment
+    return Program(*prefix, sys.executable, "-u", *arguments, cwd=ROOT, env=environment)
 
 
 class Laptops(ExitStack):
@@ -39,9 +48,8 @@ class Laptops(ExitStack):
         self.code = ""
 
     def start(self, number):
-        output = self._folder / f"output-{len(self.started)}"
         environment = {"FAILOVER_ROOMS": str(self._folder / NAMES[number]), **self._environment}
-        program = Program(inside(self._namespaces[number]), output, self.arguments(number), environment)
+        program = start_python(inside(self._namespaces[number]), self.arguments(number), environment)
         self.callback(program.kill)
         self.running[number] = program
         self.started.append(program)
@@ -54,7 +62,7 @@ class Laptops(ExitStack):
         return program.expect(pattern, since)[0]
 
     def wait_for_pair(self, numbers=(0, 1)):
-        return self._observer.wait_for_pair([self.running[each].process.pid for each in numbers])
+        return self._observer.wait_for_pair([self.running[each].pid for each in numbers])
 
     def play_rounds(self, lan, count):
         """Take one laptop away in each round. Return each fault with the seconds until the other's next move."""
@@ -78,7 +86,7 @@ class Laptops(ExitStack):
         since = len(program.output)
         began_at = time.monotonic()
         if fault == "freeze":
-            program.process.send_signal(signal.SIGSTOP)
+            program.send_signal(signal.SIGSTOP)
         else:
             lan.cut(lost)
         if fault == "power":
@@ -94,7 +102,7 @@ class Laptops(ExitStack):
         if fault == "power":
             self.start(lost)
         else:
-            program.process.send_signal(signal.SIGCONT)
+            program.send_signal(signal.SIGCONT)
             program.expect(answer, since)
         return delay_s
 
@@ -164,7 +172,7 @@ class Hexholders(Laptops):
     def wait_until_alone(self, number):
         program = self.running[number]
         program.expect("unless you type  wait", len(program.output))
-        pid = program.process.pid
+        pid = program.pid
         wait_for(
             lambda: any(
                 (each.pid, each.is_host, each.voters) == (pid, True, 1) for each in self._observer.reports()

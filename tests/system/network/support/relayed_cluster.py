@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import http.client
-import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import closing
@@ -12,10 +11,11 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.paths import ROOT
-from tests.support.waiting import DEADLINE_S
+from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Home, Place, Router
 from tests.system.support.children import Child
 from tests.system.support.cluster import Cluster
+from tests.system.support.program import Program
 
 KINDS = {
     "cone": lambda: Home(Router.CONE),
@@ -39,22 +39,16 @@ class RelayProcess:
         self.start()
 
     def start(self) -> None:
-        """Start the process and wait until it is listening. `lines` holds its output so far."""
-        self.process = subprocess.Popen(self._command, cwd=ROOT, stderr=subprocess.PIPE, text=True)
-        self.lines: list[str] = []
-        for line in self.process.stderr:
-            self.lines.append(line)
-            if "listening on UDP" in line:
-                self.port = int(line.partition(";")[0].rpartition(":")[2])
-                return
-        self.kill()
-        raise RuntimeError(f"the relay did not start: {self.lines}")
+        """Start the process and wait until it is listening."""
+        process = self.process = Program(*self._command, cwd=ROOT)
+        wait_for(lambda: process.poll_line("listening on UDP") or process.poll() is not None, "the relay")
+        if process.returncode is not None:
+            self.kill()
+            raise RuntimeError(f"the relay did not start: {process.output.splitlines()}")
+        self.port = int(process.expect(r"listening on UDP[^;]*:(\d+);")[1])
 
     def kill(self) -> None:
-        """Kill the process with SIGKILL."""
         self.process.kill()
-        self.process.wait()
-        self.process.stderr.close()
 
     def __enter__(self) -> RelayProcess:
         return self

@@ -23,6 +23,7 @@ from failover.cli.pack.packages import _in_namespace
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.processes.support.street_players import CLIENTS
 from tests.system.shipping import dotnet, godot4
+from tests.system.support.program import Program
 
 GAMES, PACKAGES = Path(__file__).parents[1] / "programs" / "client_games", CLIENTS.parent / "packages"
 OPTIONS = "--create --bind=127.0.0.1"
@@ -41,7 +42,7 @@ class Project:
 
     def __init__(self, folder: Path, runtime: str) -> None:
         self.folder, self.runtime = folder, runtime
-        self.game: subprocess.Popen | None = None
+        self.game: Program | None = None
         for source in (GAMES, CLIENTS, PACKAGES / "node", PACKAGES / "godot", PACKAGES / "unity"):
             shutil.copytree(source, folder, dirs_exist_ok=True)
         shutil.copy(CLIENTS / "failover_client.js", folder / "client.js")
@@ -64,24 +65,16 @@ class Project:
         if self.runtime in ("mono", "dotnet") and not (self.folder / "Game.exe").exists():
             self.compile("Game.cs")
         usual = {"HOME": str(self.folder), "SIDECAR": str(self.folder / "sidecar.sh"), "OPTIONS": OPTIONS}
-        with (self.folder / "output").open("w") as output:
-            self.game = subprocess.Popen(
-                ("stdbuf", "-oL", *COMMANDS[self.runtime]),
-                cwd=self.folder,
-                env=os.environ | usual | variables,
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-            )
+        command = ("stdbuf", "-oL", *COMMANDS[self.runtime])
+        self.game = Program(
+            *command, cwd=self.folder, env=os.environ | usual | variables, stdin=subprocess.DEVNULL
+        )
 
     def output(self) -> str:
-        return (self.folder / "output").read_text(encoding="utf-8")
-
-    def wait_for(self, pattern: str) -> re.Match[str]:
-        return wait_for(lambda: re.search(pattern, self.output()), self.output)
+        return self.game.output
 
     def outcome(self) -> str:
-        return self.wait_for(r"outcome: (\w+).*\n")[1]
+        return self.game.expect(r"outcome: (\w+).*\n")[1]
 
     def sidecars(self) -> list[psutil.Process]:
         return [each for each in psutil.Process(self.game.pid).children() if _is_running(each)]
@@ -95,7 +88,6 @@ class Project:
             for process in (*self.sidecars(), self.game):
                 with suppress(psutil.NoSuchProcess):
                     process.kill()
-            self.game.wait()
 
     def add_sidecar(self, folder: str) -> None:
         (self.folder / folder).mkdir(parents=True)
@@ -130,14 +122,14 @@ class ClientChecks:
     def test_requests_wait_through_a_pause_and_no_information_is_logged(self, project):
         project.start()
         assert project.outcome() == "played"
-        assert project.wait_for(r"wait: (\w+)\n")[1] == "True"
+        assert project.game.expect(r"wait: (\w+)\n")[1] == "True"
         (project.folder / "close").touch()
         project.wait_for_no_sidecar()
         assert " INFO " not in project.output()
 
     def test_an_option_turns_the_informational_log_on(self, project):
         project.start(OPTIONS=f"{OPTIONS} --log-level=info")
-        project.wait_for(" INFO ")
+        project.game.expect(" INFO ")
 
 
 class GodotChecks(ClientChecks):
@@ -151,7 +143,6 @@ class GodotChecks(ClientChecks):
         assert project.outcome() == "played"
         (sidecar,) = project.sidecars()
         project.game.kill()
-        project.game.wait()
         try:
             wait_for(lambda: not _is_running(sidecar), "the sidecar to exit")
         finally:
@@ -179,8 +170,8 @@ class CSharpChecks(ClientChecks):
 
     def test_errors_reach_unitys_console(self, project):
         project.start()
-        project.wait_for(r"Unity exception: System.Exception: bad move\s+at Game.Apply")
-        project.wait_for("Unity warning: failover: wait: ")
+        project.game.expect(r"Unity exception: System.Exception: bad move\s+at Game.Apply")
+        project.game.expect("Unity warning: failover: wait: ")
 
     def test_json_is_valid_in_any_culture(self, check):
         text = {'"\\': "\b\f\n\r\t\0/ é😀 \\u0041 (#$", "": ""}

@@ -6,12 +6,12 @@ import json
 import re
 import subprocess
 import sys
-import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from tests.support.waiting import wait_for
+from tests.system.support.program import Program
 from tests.system.ui.support.screen import Display, Window
 
 T = TypeVar("T")
@@ -33,23 +33,9 @@ class ExampleWindow(Window):
     def __init__(self, display: Display, folder: Path, script: Path, name: str, *arguments: str) -> None:
         folder.mkdir()
         with (folder / "errors").open("wb") as errors:
-            process = subprocess.Popen(
-                [sys.executable, PROBED_WINDOW, script, name, *arguments],
-                env=display.environment(),
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=errors,
-            )
+            command = (sys.executable, PROBED_WINDOW, script, name, *arguments)
+            process = Program(*command, env=display.environment(), stdin=subprocess.DEVNULL, stderr=errors)
         super().__init__(display, process, folder, name)
-        self._items: list[Item] = []
-        threading.Thread(target=self._read, daemon=True).start()
-
-    def _read(self) -> None:
-        with self.process.stdout as lines:
-            for line in lines:
-                if line.startswith(b"[") and line.endswith(b"\n"):  # a kill can cut the last line short
-                    items = [Item(*each) for each in json.loads(line)]
-                    self._items = sorted(items, key=lambda item: (item.y, item.x))
 
     @property
     def id(self) -> str:
@@ -62,7 +48,8 @@ class ExampleWindow(Window):
     def items(self) -> list[Item]:
         """What the window shows, from top to bottom. Fails if the program has exited."""
         assert self.process.poll() is None, f"{self.name} exited: {self.errors()}"
-        return self._items
+        frame = next((line for line in reversed(self.process.lines) if line.startswith("[")), "[]")
+        return sorted((Item(*each) for each in json.loads(frame)), key=lambda item: (item.y, item.x))
 
     def labels(self, pattern: str) -> list[Item]:
         """Return the labels whose whole text matches `pattern`."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 import sys
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from demo_game.play import journal
 from demo_game.table.commands import decode_order_untrusted
 from tests.support.power_cut import kill_silently
 from tests.support.waiting import wait_for
+from tests.system.support.program import Program
 
 
 class Terminal:
@@ -19,40 +19,26 @@ class Terminal:
 
     def __init__(self, folder: Path, name: str) -> None:
         self._name, self._data = name, folder / name
-        self._output, self._journal = folder / f"{name}.txt", folder / f"{name}.jsonl"
-        self.process: subprocess.Popen[str] | None = None
+        self._journal = folder / f"{name}.jsonl"
+        self.process: Program | None = None
 
     def start(self, *arguments: str) -> None:
         options = ["--terminal", "--name", self._name, "--data", str(self._data), "--bind", "127.0.0.1"]
-        with self._output.open("w") as output:
-            self.process = subprocess.Popen(
-                [sys.executable, "-m", "demo_game", *arguments, *options, "--report", str(self._journal)],
-                stdin=subprocess.PIPE,
-                stdout=output,
-                stderr=subprocess.STDOUT,
-                env=os.environ | {"PYTHONUTF8": "1"},
-                text=True,
-            )
+        command = (sys.executable, "-m", "demo_game", *arguments, *options, "--report", self._journal)
+        self.process = Program(*command, env=os.environ | {"PYTHONUTF8": "1"})
 
     def kill(self) -> None:
         if self.process is not None:
             self.process.kill()
-            self.process.wait()
-            self.process.stdin.close()
 
     def lose_power(self) -> None:
         kill_silently(self.process)
-        self.process.stdin.close()
 
     def type(self, *lines: str) -> None:
-        print(*lines, sep="\n", file=self.process.stdin, flush=True)
-
-    @property
-    def output(self) -> str:
-        return self._output.read_text(encoding="utf-8", errors="replace")
+        self.process.type(*lines)
 
     def sees(self, pattern: str) -> re.Match[str]:
-        return wait_for(lambda: re.search(pattern, self.output), lambda: f"{pattern!r} in {self.output[-3_000:]}")
+        return self.process.expect(pattern)
 
     def applies(self, command: object) -> None:
         """Wait until this player's member has applied and accepted `command`."""
@@ -62,7 +48,7 @@ class Terminal:
             orders = (bytes.fromhex(each["order"]) for each in records if each["reply"].startswith("01"))
             return any(decode_order_untrusted(order).command == command for order in orders)
 
-        wait_for(is_applied, lambda: f"{command} after {self.output[-3_000:]}")
+        wait_for(is_applied, lambda: f"{command} after {self.process.output[-3_000:]}")
 
     def continue_alone(self) -> None:
         self.sees("Waiting for .* to reconnect")

@@ -25,6 +25,7 @@ from tests.support.waiting import wait_for
 from tests.system.browser.support.webdriver import Browser, open_browser
 from tests.system.processes.support.sidecars import Sidecar, game_environment
 from tests.system.shipping import godot4
+from tests.system.support.program import Program
 
 GAMES, CLIENTS = ROOT / "docs/examples/street", ROOT / "failover/sidecar/clients"
 COMMANDS = {
@@ -76,27 +77,16 @@ class Player:
         return [int(match[1]) for match in (re.match(r"step (\d+),", line) for line in self.lines()) if match]
 
 
-class Program(Player):
+class NativeGame(Player):
     """A game process that starts its own sidecar."""
 
     def __init__(self, folder: Path, language: str, name: str, *arguments: str) -> None:
         super().__init__(name)
-        self._lines: list[str] = []
         command = [*COMMANDS[language], *arguments, f"--name={name}", f"--storage={folder / name}.db", "--bot"]
-        pipe = subprocess.PIPE
-        self._process = subprocess.Popen(
-            command, cwd=folder, env=game_environment(), stdin=pipe, stdout=pipe, text=True, start_new_session=True
-        )
-        self._reader = threading.Thread(target=self._read)
-        self._reader.start()
-
-    def _read(self) -> None:
-        with self._process.stdout:
-            for line in self._process.stdout:
-                self._lines.append(line.strip())
+        self._process = Program(*command, cwd=folder, env=game_environment(), stderr=None, start_new_session=True)
 
     def lines(self) -> list[str]:
-        return self._lines
+        return self._process.lines
 
     def kill(self) -> None:
         self.is_killed = True
@@ -104,9 +94,7 @@ class Program(Player):
         for group in (*_children(self._process.pid), self._process.pid):
             with suppress(ProcessLookupError):
                 os.killpg(group, signal.SIGKILL)
-        self._process.wait()
-        self._reader.join()
-        self._process.stdin.close()
+        self._process.kill()
 
 
 def _children(pid: int) -> list[int]:
@@ -185,7 +173,7 @@ def street(
         running.append(
             Page(browser, folder, name, *arguments)
             if language == "page"
-            else Program(folder, language, name, *arguments)
+            else NativeGame(folder, language, name, *arguments)
         )
         return running[-1]
 

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import subprocess
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from itertools import dropwhile
 from operator import itemgetter
 from typing import Any
@@ -87,16 +85,6 @@ def game_of(screen: Screen, *names: str, options: tuple[str, ...] = ()) -> list[
     started(windows)
     wait_for_votes(windows)
     return windows
-
-
-@contextmanager
-def ended(process: subprocess.Popen[str]) -> Iterator[None]:
-    """Terminate a process when the block exits."""
-    with process:
-        try:
-            yield
-        finally:
-            process.terminate()
 
 
 def host_of(windows: list[Window]) -> Window:
