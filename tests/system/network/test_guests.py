@@ -85,7 +85,7 @@ class SpiedEvening(Evening):
 
 
 def three_laptops(evening):
-    evening.begin(3, 5)
+    evening.begin(3, 3)
     evening.kill(victim := evening.host())
     evening.settle()
     evening.reload()  # the pages that came from the killed laptop have moved

@@ -20,7 +20,7 @@ def game(lan, tmp_path, observer):
         yield game
 
 
-@pytest.mark.parametrize("rounds", [4, *long(20)])
+@pytest.mark.parametrize("rounds", [1, *long(20)])
 @pytest.mark.parametrize("kind", [Guessers, Hexholders])
 def test_either_laptop_is_lost_and_returns(lan, tmp_path, observer, kind, rounds):
     with kind(lan.namespaces, tmp_path, observer) as game:

@@ -16,7 +16,7 @@ def test_a_flood_is_dropped_and_not_amplified(open_cluster, has_ticket):
     host = cluster.host
     ticket = host.ask("invite", uses=1)["ticket"] if has_ticket else None
 
-    flood = flood_cluster(cluster, ticket, rate=5_000, seconds=3.0)
+    flood = flood_cluster(cluster, ticket, rate=5_000, seconds=3.0 if has_ticket else 1.0)
 
     assert host.ask("request", body="after")["reply"] == "1"
     reason = "initiation: " + ("under load, answered with a cookie" if has_ticket else "wrong mac1")

@@ -26,6 +26,8 @@ from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.processes.support.service_cluster import FAILOVER, Office
 from tests.system.support.ports import free_ports
 
+pytestmark = pytest.mark.xdist_group("http clients")  # one process, so that `url` starts its member only once
+
 JAVA_CLIENT = """
 import java.net.URI;
 import java.net.http.*;
@@ -94,7 +96,7 @@ def test_the_monitor_reports_a_port_that_is_in_use_in_one_line(tmp_path):
 def test_the_default_java_client_stores_a_value(url, require, tmp_path):
     require(shutil.which("javac") is not None, "needs Debian's default-jdk-headless")
     (tmp_path / "Client.java").write_text(JAVA_CLIENT)
-    assert output_of("java", tmp_path / "Client.java", f"{url}/kv/java") == "204 blue"
+    assert output_of("java", "-XX:TieredStopAtLevel=1", tmp_path / "Client.java", f"{url}/kv/java") == "204 blue"
 
 
 def test_httpx_writes_conditionally_and_watches(url):

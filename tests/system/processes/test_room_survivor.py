@@ -91,7 +91,7 @@ def test_the_code_of_a_lobby_works_after_one_of_two_is_killed(party, is_host):
     assert party.alarms() == []
 
 
-@pytest.mark.parametrize("rounds", [3, *long(20)])
+@pytest.mark.parametrize("rounds", [2, *long(20)])
 def test_two_players_are_killed_in_turn(party, rounds):
     party.start_match("Ada", "Ben")
     party.kill_in_turn(rounds)

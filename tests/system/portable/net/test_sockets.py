@@ -77,7 +77,7 @@ def test_network_errors_are_counted_not_raised():
     transport.send(bytes(70_000), transport.address)
     transport.send(b"x", Address("192.0.2.1", 0))
     transport.send(b"x", Address("2001:db8::1", 5))
-    transport.send(b"x", Address("nonsense", 5))
+    transport.send(b"x", Address("not a name", 5))  # the resolver rejects this without waiting for a DNS server
     assert sum(transport.counters.values()) >= 3
     assert transport.receive_nowait() is None
     transport.close()

@@ -71,7 +71,7 @@ def guarded(tmp_path):
 
 
 def test_a_stop_request_kills_the_command_and_its_daemon(guarded):
-    guarded.say("stop 5")
+    guarded.say("stop 0.5")
     assert guarded.has_left_nothing()
     assert guarded.line.readlines()[-1] == f"ended {-signal.SIGTERM}\n"
 

@@ -1,5 +1,6 @@
 """Runs a window of the Bumpers example, and describes its latest frame for each line of the standard input."""
 
+import itertools
 import json
 import os
 import runpy
@@ -15,11 +16,13 @@ import model  # noqa: E402  # needs the path above
 model.WINNING_SCORE = 10_000  # no match may end on a busy computer
 draw = drawing.draw
 latest = {}
+frames = itertools.count()
 has_drawn = threading.Event()
 
 
 def draw_and_record(screen, world, me, **texts):
-    draw(screen, world, me, **texts)
+    if next(frames) % 10 == 0 or os.environ.get("SCREENSHOTS"):  # only screenshots need the pixels
+        draw(screen, world, me, **texts)
     balls = [list(each.position) for each in world.balls] if world else []
     cars = {each.name: [each.position.x, each.steering.x] for each in world.cars.values()} if world else {}
     latest.update(texts, balls=balls, cars=cars)
