@@ -99,7 +99,7 @@ async def test_a_computer_whose_adapter_fails_raises_a_public_error_and_does_not
     with pytest.raises(WrongVersion, match="Dragon that cannot be loaded"):
         await cyn.until(lambda room: hasattr(room.view, "boss"))
 
-    await ada.until(lambda room: room.next_host_name)
+    await ada.until(lambda room: all(each.votes for each in room._link.member.status().members))
     await ada.room._link.member.hand_over(cyn.room._link.id)
     await cyn.until(lambda room: room.is_closed)
     await ada.room.send(game.run, "world.turn += 1")
