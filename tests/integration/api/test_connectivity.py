@@ -70,7 +70,7 @@ def connected(player):
     return "".join(sorted(each.name for each in player.member.status().members if each.is_connected))
 
 
-@pytest.mark.parametrize("blocked", ["", "bc"], ids=["direct", "relayed"])
+@pytest.mark.parametrize("blocked", [*long(""), "bc"], ids=["direct", "relayed"])
 async def test_an_idle_follower_stays_connected_in_every_status_until_it_fails(world, air, blocked):
     a, b, c = await open_cluster(world, "abc", blocked)
     await until(lambda: connected(b) == connected(c) == "abc")

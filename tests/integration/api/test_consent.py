@@ -14,6 +14,7 @@ from failover.node.bootstrap import archives
 from failover.node.runtime.disk_writer import InlineWriter
 from failover.raft.messages import AppendEntries
 from failover.state.log_records import TERMS_MAX, Ancestor, NewGeneration
+from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.support.world import Air, Ledger, World, crash, host_of, settled, voters
 
@@ -92,7 +93,7 @@ def is_split(player):
     return any(each.is_split for each in player.events(GenerationMet)[-1:])
 
 
-@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("restarts", [*long(False), True])
 async def test_a_side_without_a_quorum_keeps_its_commands_and_the_idle_copy_joins_it_later(game, restarts):
     ada, ben, cyn = await game.start(3)
     await game.go_alone(cyn)
@@ -273,7 +274,7 @@ async def test_a_witness_follows_once_its_players_have_left(game):
     assert witness.events(Rejoined)
 
 
-@pytest.mark.parametrize("settings", [failover.Settings(), COMPACTING], ids=["log", "snapshot"])
+@pytest.mark.parametrize("settings", [*long(failover.Settings()), COMPACTING], ids=["log", "snapshot"])
 async def test_an_archive_opens_as_a_separate_cluster(game, settings):
     ada, ben = await game.start(2, settings=settings)
     ben = await game.give_up(ada, ben, b"given up")

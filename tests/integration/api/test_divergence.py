@@ -9,6 +9,7 @@ import pytest
 import trio
 
 import failover
+from tests.support.tiers import grid
 from tests.support.waiting import until
 from tests.support.world import Ledger, Player, World, host_of, settled, voters
 
@@ -157,8 +158,20 @@ class Raising(Ledger):
 SMALL = failover.Settings(digest_every=4, timing=failover.Timing(snapshot_entries=16, kept_entries=4))
 
 
-@pytest.mark.parametrize("is_host", [False, True])
-@pytest.mark.parametrize("method", ["apply", "view", "snapshot", "snapshot, later", "digest"])
+@pytest.mark.parametrize(
+    ("method", "is_host"),
+    grid(
+        ["apply", "view", "snapshot", "snapshot, later", "digest"],
+        [False, True],
+        in_ci=[
+            ("apply", True),
+            ("view", False),
+            ("snapshot", True),
+            ("snapshot, later", False),
+            ("digest", False),
+        ],
+    ),
+)
 async def test_a_state_machine_exception_stops_only_its_own_member(world, method, is_host):
     machines: list[Ledger] = [Ledger(), Ledger(), Ledger()]
     bad = machines[0 if is_host else 2] = Raising(method)

@@ -16,6 +16,7 @@ from failover.raft.membership import Membership
 from failover.raft.messages import InstallSnapshot
 from failover.state.cluster_info import MEMBERS_MAX
 from failover.storage.memory import MemoryStorage
+from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.support.world import Ledger, settled
 
@@ -154,7 +155,7 @@ async def one_made_room(world, visitors=4, **options):
 
 
 @pytest.mark.parametrize("settings", [failover.Settings(), SOON], ids=["by the log", "by a snapshot"])
-@pytest.mark.parametrize("has_ticket", [False, True])
+@pytest.mark.parametrize("has_ticket", [False, *long(True)])
 async def test_an_evicted_member_returns_and_no_request_is_applied_twice(world, four_places, settings, has_ticket):
     host, first, storage = await one_made_room(world, 12, settings=settings)
     assert first in host.member.status().inactive

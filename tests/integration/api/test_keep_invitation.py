@@ -7,6 +7,7 @@ import failover
 from failover.node.discovery.shared_codes import SharedCodes
 from failover.node.discovery.short_codes import CODE_MAX_S
 from tests.support.memory_lan import listed
+from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.support.world import crash, host_of, virtual_wall_clock
 
@@ -58,7 +59,7 @@ async def reopened(world, player, storage, after_s=0):
     return await world.open(storage=storage, at=player.address, unix_time=lambda: virtual_wall_clock() + after_s)
 
 
-@pytest.mark.parametrize("title", ["", "Cards"])
+@pytest.mark.parametrize("title", [*long(""), "Cards"])
 async def test_a_code_outlives_a_restart_of_the_whole_cluster_until_it_expires(world, lan, title):
     storage = failover.MemoryStorage()
     host = await world.open(storage=storage, create=True)
@@ -143,7 +144,7 @@ async def test_a_code_that_a_removal_has_revoked_is_replaced(world):
     assert await keep([host, other]) not in (first, None)
 
 
-@pytest.mark.parametrize("has_crashed", [False, True])
+@pytest.mark.parametrize("has_crashed", [*long(False), True])
 async def test_closing_ends_the_code_and_its_ticket_but_no_other_invite(world, has_crashed):
     players = await world.cluster(3)
     first, ticket = await keep(players), players[0].member.invitation.ticket

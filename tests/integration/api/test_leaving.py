@@ -6,7 +6,7 @@ import pytest
 import trio
 
 import failover
-from tests.support.tiers import long_after
+from tests.support.tiers import long_after, long_except
 from tests.support.waiting import until
 from tests.support.world import Player, host_of, settled, voters
 
@@ -32,7 +32,7 @@ async def goes(world, player: Player, others: list[Player]) -> None:
 
 
 @pytest.mark.parametrize("who", ["the host", "another"])
-@pytest.mark.parametrize("size", long_after(4, range(2, 11)))
+@pytest.mark.parametrize("size", long_except([2, 5], range(2, 11)))
 async def test_the_cluster_keeps_committing_while_all_but_one_member_leave(world, size, who):
     players = await world.cluster(size)
     while len(players) > 1:
@@ -70,7 +70,7 @@ async def test_the_join_error_explains_that_a_removal_invalidates_tickets(world)
         await player.close()
 
 
-@pytest.mark.parametrize("size", long_after(4, range(2, 11)))
+@pytest.mark.parametrize("size", long_except([2, 5], range(2, 11)))
 async def test_the_host_removes_all_others_one_after_another(world, size):
     players = await world.cluster(size)
     host = host_of(players)

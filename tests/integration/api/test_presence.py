@@ -76,7 +76,7 @@ async def test_a_stall_is_not_a_disconnect(world, victim):
     assert histories(players, players) == {"+"}
 
 
-@pytest.mark.parametrize("victim", [0, 1, 3], ids=["host", "voter", "learner"])
+@pytest.mark.parametrize("victim", [0, *long(1), 3], ids=["host", "voter", "learner"])
 async def test_a_silent_member_disconnects_and_reconnects_on_every_member(world, victim):
     hosts = Hosts()
     players = await world.cluster(4, serve=hosts.serve)

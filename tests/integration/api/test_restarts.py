@@ -84,7 +84,7 @@ async def test_a_lone_member_resumes_with_its_state(game):
 
 
 @pytest.mark.parametrize("closing", [(0, 1, 2), *long(*list(permutations(range(3)))[1:])])
-@pytest.mark.parametrize("opening", long_after(4, permutations((2, 1, 0))))
+@pytest.mark.parametrize("opening", long_after(2, permutations((2, 1, 0))))
 async def test_three_members_restart_in_any_order(game, closing, opening):
     await game.begin(3)
     await game.close(*closing)

@@ -139,7 +139,7 @@ async def test_the_counts_and_names_of_a_lost_quorum_agree_after_a_restart(world
     await friends.go(*returning)
 
 
-@pytest.mark.parametrize("evenings", [4, *long(12, 40)])
+@pytest.mark.parametrize("evenings", [2, *long(4, 12, 40)])
 async def test_a_game_survives_many_sessions_with_crashes_lost_storages_and_visitors(world, evenings):
     dice, friends, names = random.Random(evenings), Friends(world, ANY_TWO), list("abcdef")
     needed = set()  # the voters at the end of the last evening; a majority of them must return

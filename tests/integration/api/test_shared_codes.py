@@ -16,6 +16,7 @@ from failover.net.peers import Peers
 from failover.net.tickets import Ticket
 from failover.node.discovery.shared_codes import CODES_MAX, STAGGER_S
 from tests.support.memory_lan import MemoryLan, listed
+from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.support.world import Ledger, Player, crash, host_of, move
 
@@ -41,8 +42,8 @@ async def redeem(code: str) -> str:
     return await failover.ticket_by_code(code, surroundings=failover.Surroundings(clock=trio.current_time))
 
 
-@pytest.mark.parametrize("how", ["crash", "close", "leave"])
-@pytest.mark.parametrize("opener", [0, 1], ids=["host", "follower"])
+@pytest.mark.parametrize("how", ["crash", *long("close"), "leave"])
+@pytest.mark.parametrize("opener", [0, *long(1)], ids=["host", "follower"])
 async def test_a_code_and_its_listing_outlive_the_member_that_opened_them(world, lan, opener, how):
     players = await world.cluster(3)
     code = await players[opener].member.short_code(uses=2, listed="Cards")
@@ -58,7 +59,7 @@ async def test_a_code_and_its_listing_outlive_the_member_that_opened_them(world,
     assert listeners(lan) == 1
 
 
-@pytest.mark.parametrize("delay_s", [0.0, 0.1, 0.2, 0.3, 0.4])
+@pytest.mark.parametrize("delay_s", [0.0, *long(0.1, 0.2), 0.3, *long(0.4)])
 async def test_a_search_that_starts_as_the_host_crashes_outlasts_the_takeover(world, delay_s):
     other_game = await world.open(create=True)
     await other_game.member.short_code()

@@ -17,7 +17,7 @@ from failover import NotHost
 from failover.hosting.period import Period
 from failover.rooms import Reply
 from tests.integration.hosting.support.programs import host_among
-from tests.support.tiers import by_tier
+from tests.support.tiers import long_after
 from tests.support.waiting import until
 
 
@@ -159,7 +159,7 @@ class Evening:
             assert not self.refused & loaded
 
 
-@pytest.mark.parametrize("seed", by_tier(4, range(300)))
+@pytest.mark.parametrize("seed", long_after(1, range(300)))
 async def test_no_confirmed_move_is_lost(arena, seed):
     await Evening(arena, seed).run()
 

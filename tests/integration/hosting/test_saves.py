@@ -14,11 +14,12 @@ from failover.hosting import saved_games
 from failover.hosting.period import INTERVAL_S
 from failover.rooms import MovesDiscarded, Split
 from tests.integration.hosting.support.programs import GAME_ID, host_among
+from tests.support.tiers import long
 from tests.support.waiting import until
 
 
 @pytest.mark.parametrize(
-    "world", [{"turn": (1, 2)}, b"\xff" * 200_000, b"", 0, []], ids=lambda each: f"{each!r:.9}"
+    "world", [{"turn": (1, 2)}, b"\xff" * 200_000, b"", *long(0, [])], ids=lambda each: f"{each!r:.9}"
 )
 async def test_the_next_host_loads_a_confirmed_save(arena, world):
     ada, *others = await arena.gather(3)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from failover.rooms.session.options import LOOP_TIMING
 from tests.integration.rooms.support.phones import Wifi
 from tests.integration.rooms.support.players import Party
 
@@ -19,3 +20,10 @@ async def party(nursery, rooms_folder):
 @pytest.fixture
 async def wifi(party, monkeypatch):
     return Wifi(party, monkeypatch)
+
+
+@pytest.fixture
+def short_log(monkeypatch):
+    """Make a loop at 10 ticks a second compact its log as often as one at 60 normally does."""
+    for name in ("snapshot_entries", "kept_entries"):
+        monkeypatch.setitem(LOOP_TIMING, name, LOOP_TIMING[name] // 6)

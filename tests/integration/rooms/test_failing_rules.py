@@ -13,6 +13,7 @@ import trio
 from failover import WrongVersion
 from failover.rooms import Game, HostMigrated, InvalidMove, LocalRoom, RoomClosed, move, saved_rooms, timer
 from tests.integration.rooms.support.phones import Parlor
+from tests.support.tiers import long
 from tests.unit.rooms.support.driver import Driver
 
 
@@ -203,7 +204,7 @@ async def test_run_on_host_is_restarted_after_any_exception(party, fault):
     assert laptops[0].room.view.steps > 2
 
 
-@pytest.mark.parametrize("call", [("send", 0, Walk.step), ("sleep", 0.001)], ids=["send", "sleep"])
+@pytest.mark.parametrize("call", [*long(("send", 0, Walk.step)), ("sleep", 0.001)], ids=["send", "sleep"])
 async def test_recursion_in_run_on_host_does_not_overflow_inside_the_library(party, caplog, call):
     async def run_on_host(self, host, depth=0):
         if depth > sys.getrecursionlimit() - 300:

@@ -11,6 +11,7 @@ from failover import Timing
 from failover.node.recovery.outage_watch import UNEXPLAINED
 from failover.node.recovery.stall_watch import StallWatch
 from failover.rooms import Paused, Resumed, tick
+from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary
 
 TWO = ("Ada", "Ben")
@@ -34,8 +35,9 @@ def announcements(laptop):
     return [str(each) for each in laptop.seen(Paused, Resumed)]
 
 
-@pytest.mark.parametrize("game", [Impatient, Looping])
-@pytest.mark.parametrize("is_host", [True, False])
+@pytest.mark.parametrize(
+    ("is_host", "game"), grid([True, False], [Impatient, Looping], in_ci=[(True, Looping), (False, Impatient)])
+)
 async def test_both_players_learn_whose_disk_is_full(party, game, is_host):
     full, other = sorted(await party.match(game, TWO), key=lambda each: each.room.is_host != is_host)
     full.disk.fill()
@@ -73,7 +75,7 @@ async def test_a_single_laptop_reports_its_disk(party):
     assert announcements(ada) == [blames("this computer")]
 
 
-@pytest.mark.parametrize("is_host", [True, False])
+@pytest.mark.parametrize("is_host", [True, *long(False)])
 async def test_only_the_player_with_the_full_disk_is_paused_if_the_others_can_play(party, is_host):
     full, *others = sorted(await party.match(Impatient), key=lambda each: each.room.is_host != is_host)
     full.disk.fill()
@@ -120,7 +122,7 @@ async def test_a_countdown_that_ends_on_a_full_disk_says_so(party):
     assert announcements(ben)[1:] == [blames("this computer")]
 
 
-@pytest.mark.parametrize("game", [Impatient, Looping])
+@pytest.mark.parametrize("game", [Impatient, *long(Looping)])
 async def test_neither_idling_nor_a_brief_disk_error_is_a_pause(party, game):
     laptops = await party.match(game, TWO)
     await trio.sleep(10)

@@ -8,6 +8,7 @@ import trio
 from failover import Refused, StorageCorrupt
 from failover.node.bootstrap import archives, fallback
 from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, Split, saved, saved_rooms, timer
+from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
 
@@ -42,7 +43,7 @@ def lines(laptop):
     return [line for line in laptop.room.view.lines if ": " in line] if laptop.room.view else []
 
 
-@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("restarts", [*long(False), True])
 @pytest.mark.parametrize(("label", "is_play"), [("time is up", True), ("hurry", False)])
 async def test_a_timer_is_play_only_if_it_ends_the_match(party, label, is_play, restarts):
     ada, ben, cyn = await party.match(Blitz)
@@ -176,8 +177,9 @@ async def test_moves_that_were_chosen_on_discarded_play_are_rejected(party):
     assert lines(ada) == ["Ada: alone", "Ben: back"]
 
 
-@pytest.mark.parametrize("order", [1, -1])
-@pytest.mark.parametrize("delay_s", [0.0, 0.003, 0.01, 0.03, 0.3])
+@pytest.mark.parametrize(
+    ("delay_s", "order"), grid([0.0, 0.003, 0.01, 0.03, 0.3], [1, -1], in_ci=[(0.0, 1), (0.01, -1)])
+)
 async def test_one_game_remains_if_both_sides_rejoin(party, delay_s, order):
     first, second = (await split_match(party))[::order]
     first.room.rejoin()

@@ -6,6 +6,7 @@ import pytest
 import trio
 
 from failover.rooms import HostMigrated, InvalidMove, MoveRejected
+from tests.support.tiers import long
 from tests.unit.rooms.support.games import Diary
 
 
@@ -13,7 +14,7 @@ class Large(Diary):
     max_players = 6
 
 
-@pytest.mark.parametrize("count", [2, 4, 6])
+@pytest.mark.parametrize("count", [*long(2), 4, *long(6)])
 async def test_the_role_can_go_to_every_player_including_one_without_a_vote(party, count):
     names = ("Ada", "Ben", "Cyn", "Dev", "Eve", "Fay")[:count]
     laptops = await party.match(Large, names)

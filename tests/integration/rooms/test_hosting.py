@@ -16,6 +16,7 @@ from failover.rooms import move
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.changes import NOT_APPLIED
 from failover.rooms.values.conversion import encode
+from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.support.world import DELAY_S
 from tests.unit.rooms.support.games import Diary, Journal
@@ -105,7 +106,7 @@ class Atlas(Diary):
         return Journal([], [random.randbytes(100_000).hex()])
 
 
-@pytest.mark.parametrize("delay", [0.004, 0.012, 0.02, 0.05])
+@pytest.mark.parametrize("delay", [*long(0.004), 0.012, *long(0.02, 0.05)])
 async def test_a_large_setup_survives_a_crash_of_the_host(party, delay):
     ada, ben, cyn = await party.lobby(Atlas)
     await ada.room.ready()

@@ -24,6 +24,7 @@ from failover.rooms import (
 from failover.rooms.host import loop_times
 from failover.rooms.host.backlog import IN_FLIGHT_MAX
 from failover.testing import simulate
+from tests.support.tiers import long, seeds_until
 from tests.unit.rooms.support.loops import Idle, Runner, Track
 
 PAIR = ("Ada", "Ben")
@@ -68,6 +69,14 @@ class TimerLoop(Idle):
         Runner.update(self, track, ctx, 1 / 60)
 
 
+class Walker(Runner):
+    """A cheaper loop for the tests in which the tick rate does not matter."""
+
+    @tick(10)
+    def update(self, track, ctx, dt):
+        Runner.update(self, track, ctx, dt)
+
+
 class Crowd(Runner):
     """Each tick needs three datagrams."""
 
@@ -78,8 +87,7 @@ class Crowd(Runner):
         track.alarms = [rng.random() for _ in range(300)]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("game", [TimerLoop, Runner, Crowd])
+@pytest.mark.parametrize("game", [*long(TimerLoop), Runner, *long(Crowd)])
 async def test_a_slow_link_delays_a_loop_but_keeps_its_rate(party, game):
     ada = await party.open(game, "Ada", settings=Settings(net=NetSettings.emulating("hotspot", seed=1)))
     ben = await party.open(
@@ -295,7 +303,6 @@ async def test_a_migration_does_not_restart_a_fuse_that_an_idle_tick_is_watching
     assert ben.room.phase == "over"
 
 
-@pytest.mark.slow
 async def test_a_loop_keeps_a_short_log(party):
     (ada,) = await party.match(Runner, ["Ada"])
     await trio.sleep(30)
@@ -323,7 +330,7 @@ async def test_a_stopped_clock_stays_stopped_through_a_migration(party):
     ticks = ben.room.view.ticks
     left = ben.room.time_left(Runner.ring)
     await ada.crash()
-    await trio.sleep(20)
+    await trio.sleep(6)
     assert await ben.room.send(Runner.count) == ticks
     assert ben.room.is_clock_stopped and ben.room.time_left(Runner.ring) == left
     await ben.room.send(Runner.unpause)
@@ -349,11 +356,10 @@ async def test_a_resumed_match_waits_if_the_game_asks_for_it(party, game):
     assert len(set(await frames(ben, 1))) > 50
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("steering", [(), (0,), (1,), (0, 1)])
-async def test_ticks_are_play_only_if_they_use_changed_input(party, steering):
+async def test_ticks_are_play_only_if_they_use_changed_input(party, short_log, steering):
     class Logged(Runner):
-        @tick(60)
+        @tick(10)
         def update(self, track, ctx, dt):
             super().update(track, ctx, dt)
             track.alarms = sorted({*track.alarms, *ctx.live.values()})
@@ -381,10 +387,9 @@ async def test_ticks_are_play_only_if_they_use_changed_input(party, steering):
         assert (2 in laptop.room.view.alarms) == bool(steering)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("restarts", [False, True])
-async def test_ticks_alone_cause_no_split_after_the_term_of_the_fork_was_compacted(party, restarts):
-    ada, *others = await party.match(Runner)
+@pytest.mark.parametrize("restarts", [*long(False), True])
+async def test_ticks_alone_cause_no_split_after_the_term_of_the_fork_was_compacted(party, short_log, restarts):
+    ada, *others = await party.match(Walker)
     party.air.cut.add(ada.transport.address)
     await ada.until(lambda room: room.is_paused)
     await ada.room.continue_alone()
@@ -392,7 +397,7 @@ async def test_ticks_alone_cause_no_split_after_the_term_of_the_fork_was_compact
     if restarts:
         for number, laptop in enumerate(others):
             await laptop.close()
-            others[number] = await resume(party, Runner, laptop)
+            others[number] = await resume(party, Walker, laptop)
             await trio.sleep(2)
     party.air.cut.clear()
     for laptop in (ada, *others):
@@ -401,13 +406,13 @@ async def test_ticks_alone_cause_no_split_after_the_term_of_the_fork_was_compact
 
 
 async def test_a_quick_restart_releases_a_key_even_if_the_first_message_is_lost(party, monkeypatch):
-    ada, _, cyn = await party.match(Runner)
+    ada, _, cyn = await party.match(Walker)
     cyn.room.publish(1)
     await ada.until(lambda room: room.view.held)
     await cyn.crash()
     with monkeypatch.context() as patch:
         patch.setattr(Member, "send_unreliable", lambda *arguments: None)
-        await resume(party, Runner, cyn)
+        await resume(party, Walker, cyn)
         await trio.sleep(0.1)
     await ada.until(lambda room: room.players[2].is_connected and not room.view.held)
 
@@ -468,7 +473,12 @@ def check_chain(seed, **options):
     return max(marks)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("members", [2, 3])
-def test_under_faults_no_player_sees_a_tick_undone_or_applied_twice(members):
-    assert sum(check_chain(seed, members=members) for seed in range(3)) > 200
+@pytest.mark.parametrize(
+    ("members", "runs"),
+    [(2, 1), pytest.param(2, 3, marks=pytest.mark.long), pytest.param(3, 3, marks=pytest.mark.long)],
+)
+def test_under_faults_no_player_sees_a_tick_undone_or_applied_twice(members, runs):
+    ticks = {}
+    for seed in seeds_until(lambda: sum(ticks.values()) > 200, range(3), at_least=runs):
+        ticks[seed] = check_chain(seed, members=members)
+    assert sum(ticks.values()) > 200

@@ -13,6 +13,7 @@ from failover.node.bootstrap import archives
 from failover.node.recovery.countdown import Wait
 from failover.rooms import InvalidMove, LocalRoom, MoveRejected, MovesDiscarded, Paused, Split, tick
 from failover.rooms.player.connectivity import TRY_CURRENT_CODE
+from tests.support.tiers import grid, long, long_except
 from tests.support.world import DELAY_S, virtual_surroundings
 from tests.unit.rooms.support.games import Diary, Journal
 
@@ -26,6 +27,12 @@ class Impatient(Diary):
 
 class Looping(Impatient):
     @tick(60)
+    def update(self, journal, ctx, dt):
+        journal.secrets[0] += 1
+
+
+class SlowLooping(Impatient):
+    @tick(10)
     def update(self, journal, ctx, dt):
         journal.secrets[0] += 1
 
@@ -61,11 +68,11 @@ async def check_waits(*laptops, because=None):
             assert str(laptop.room.pause).endswith(f"because {because.value}. {TRY_CURRENT_CODE}")
 
 
-@pytest.mark.parametrize("game", [Impatient, pytest.param(Looping, marks=pytest.mark.slow)])
-async def test_a_move_takes_effect_once_wherever_the_outage_catches_it(party, game):
+@pytest.mark.parametrize(("game", "stride"), grid([Impatient, Looping], [1, 3], in_ci=[(Impatient, 3)]))
+async def test_a_move_takes_effect_once_wherever_the_outage_catches_it(party, game, stride):
     laptops = await party.match(game, TWO)
     confirmed = []
-    for number in range(20):
+    for number in range(0, 20, stride):
         lost, survivor = by_role(laptops, is_host_first=number % 2 == 0)
         pending = lost.room.send(Diary.write, f"pending {number}")
         await trio.sleep(number // 2 * DELAY_S / 2)
@@ -144,8 +151,7 @@ async def test_giving_up_a_copy_reports_the_true_outcome_of_a_pending_move(party
     assert moves(ada) == ["pending"] * has_arrived
 
 
-@pytest.mark.parametrize("are_hosts_lost", [True, False])
-@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(("order", "are_hosts_lost"), grid([1, -1], [True, False], in_ci=[(1, True)]))
 async def test_three_players_get_down_to_one(party, are_hosts_lost, order):
     laptops = remaining = await party.match(Impatient)
     away = []
@@ -163,7 +169,7 @@ async def test_three_players_get_down_to_one(party, are_hosts_lost, order):
     assert moves(away[0]) == ["2 left", "1 left"]
 
 
-@pytest.mark.parametrize("stall_s", [1, 2.5, 4, AFTER_S - 0.01])
+@pytest.mark.parametrize("stall_s", [*long(1, 2.5, 4), AFTER_S - 0.01])
 async def test_a_stall_that_is_shorter_than_the_delay_forks_nothing(party, stall_s):
     laptops = await party.match(Impatient, TWO)
     before = generation(laptops[0])
@@ -175,7 +181,7 @@ async def test_a_stall_that_is_shorter_than_the_delay_forks_nothing(party, stall
     assert generation(laptops[0]) == before
 
 
-@pytest.mark.parametrize("down_s", [1, 30])
+@pytest.mark.parametrize("down_s", [1, *long(30)])
 async def test_a_restart_of_the_access_point_forks_nothing(party, down_s):
     laptops = await party.match(Impatient, TWO)
     before = generation(laptops[0])
@@ -192,7 +198,7 @@ async def test_a_restart_of_the_access_point_forks_nothing(party, down_s):
     assert generation(laptops[0]) == before
 
 
-@pytest.mark.parametrize("players", [0, 1, 2])
+@pytest.mark.parametrize("players", [*long(0), 1, 2])
 async def test_a_cut_path_splits_the_game_only_if_both_sides_play(party, players):
     laptops = await party.match(Impatient, TWO)
     party.air.blocked = {frozenset(each.transport.address for each in laptops)}
@@ -209,7 +215,7 @@ async def test_a_cut_path_splits_the_game_only_if_both_sides_play(party, players
         assert [moves(each) for each in laptops] == [["Ada"], ["Ben"]]
 
 
-@pytest.mark.parametrize("has_rejoined", [False, True])
+@pytest.mark.parametrize("has_rejoined", [*long(False), True])
 async def test_a_countdown_ends_in_play_after_both_computers_have_forwarded_a_joiner(party, has_rejoined):
     class Open(Impatient):
         join_in_progress = True
@@ -261,7 +267,7 @@ async def test_a_computer_that_was_asleep_waits(party):
     await check_waits(ben, because=Wait.FROZEN)
 
 
-@pytest.mark.parametrize("is_host", [True, False])
+@pytest.mark.parametrize("is_host", [True, *long(False)])
 async def test_a_computer_that_loses_two_peers_at_once_waits(party, is_host):
     last, *others = by_role(await party.match(Impatient), is_host_first=is_host)
     for laptop in others:
@@ -309,7 +315,7 @@ async def test_a_resumed_room_shows_its_code_and_waits(party):
     assert ben.room.code == ada.room.code
 
 
-@pytest.mark.parametrize("step", range(12))
+@pytest.mark.parametrize("step", long_except([3], range(12)))
 async def test_losing_the_wifi_again_while_returning_does_not_close_the_room(party, step):
     ada, ben = await party.match(Impatient, TWO)
     ada.turn_wifi_off()
@@ -327,9 +333,16 @@ async def test_losing_the_wifi_again_while_returning_does_not_close_the_room(par
     assert pending.result(0) and moves(ada) == ["alone", "pending"]
 
 
-@pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("game", [Impatient, pytest.param(Looping, marks=pytest.mark.slow)])
-@pytest.mark.parametrize("step", range(0, 12, 2))
+@pytest.mark.parametrize(
+    ("step", "game", "restarts"),
+    grid(
+        range(0, 12, 2),
+        [Impatient, SlowLooping],
+        [False, True],
+        in_ci=[(0, Impatient, True), (4, SlowLooping, False), (8, SlowLooping, True)],
+    ),
+)
+@pytest.mark.usefixtures("short_log")
 async def test_a_player_whose_host_is_lost_during_the_return_can_continue_alone(party, game, step, restarts):
     ada, ben = await party.match(game, TWO)
     await ada.room.send(Diary.write, "together")
@@ -354,7 +367,6 @@ async def test_a_player_whose_host_is_lost_during_the_return_can_continue_alone(
     assert moves(ada) == ["together", "Ben alone"]
 
 
-@pytest.mark.slow
 async def test_a_large_game_can_be_continued_if_its_download_fails(party, monkeypatch):
     class Large(Impatient):
         def setup(self, ctx):
@@ -374,7 +386,7 @@ async def test_a_large_game_can_be_continued_if_its_download_fails(party, monkey
     assert moves(ada) == ["together", "Ada alone"]
 
 
-@pytest.mark.parametrize("off_s", [2.0, 2.05, 2.1, 2.15, 2.2, 2.3])
+@pytest.mark.parametrize("off_s", [*long(2.0, 2.05), 2.1, *long(2.15, 2.2, 2.3)])
 async def test_a_brief_connection_does_not_let_an_offline_computer_continue(party, off_s):
     _, ben = await party.match(Impatient, TWO)
     for _ in range(4):

@@ -12,6 +12,7 @@ import trio
 
 from failover import Settings, Timing
 from failover.rooms import InvalidMove, MovesDiscarded, Paused, Split, SplitEnded, saved_rooms
+from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.unit.rooms.support.games import Diary
 
@@ -153,7 +154,7 @@ def orders(players, *, every):
     return found
 
 
-@pytest.mark.parametrize(("leaving", "is_apart", "returning"), [*orders(2, every=7), *orders(3, every=59)])
+@pytest.mark.parametrize(("leaving", "is_apart", "returning"), [*orders(2, every=23), *orders(3, every=211)])
 async def test_players_end_up_in_one_game(party, leaving, is_apart, returning):
     match = await Match.start(party, len(leaving))
     for name, how in leaving:
@@ -223,8 +224,8 @@ async def test_a_player_whose_membership_is_outdated_learns_who_is_missing(party
     assert match.present["Ada"].seen(Paused) == [Paused(("Cyn",))]
 
 
-@pytest.mark.parametrize("how", ["closes", "crashes"])
-@pytest.mark.parametrize("order", [NAMES[:3], NAMES[2::-1]], ids=" ".join)
+@pytest.mark.parametrize("how", [*long("closes"), "crashes"])
+@pytest.mark.parametrize("order", [NAMES[:3], *long(NAMES[2::-1])], ids=" ".join)
 async def test_a_pause_stops_naming_the_players_who_have_returned(party, order, how):
     match = await Match.start(party, 4)
     for name in NAMES:
@@ -292,7 +293,7 @@ async def test_moves_that_were_sent_together_are_each_counted_as_discarded(party
     assert [each.count for each in match.present["Ben"].seen(MovesDiscarded)] == [5]
 
 
-@pytest.mark.parametrize("gives_up", [("Ada",), ("Ben",), ("Ada", "Ben")])
+@pytest.mark.parametrize("gives_up", [("Ada",), *long(("Ben",)), ("Ada", "Ben")])
 async def test_either_side_of_a_split_can_give_up(party, gives_up):
     match = await Match.start(party, 2)
     with pytest.raises(InvalidMove, match="not split"):

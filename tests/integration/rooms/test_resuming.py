@@ -15,6 +15,7 @@ from failover import NotAdmitted, StorageCorrupt, StorageInUse, Unreachable, Wro
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.rooms import codes, saved_rooms
+from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 
 TWO = ("Ada", "Ben")
@@ -52,7 +53,7 @@ def age(room, days):
 # --- codes ---
 
 
-@pytest.mark.parametrize("kind", ["code", "ticket"])
+@pytest.mark.parametrize("kind", ["code", *long("ticket")])
 async def test_every_code_that_a_room_has_had_reopens_it(party, kind):
     ada, ben, *guests = await party.match(names=[*TWO, "Cyn", "Dev"])
     had, laptops = [], [ada, ben]
@@ -70,7 +71,7 @@ async def test_every_code_that_a_room_has_had_reopens_it(party, kind):
     assert len(set(had[:3])) == 3
 
 
-@pytest.mark.parametrize("is_listed", [False, True])
+@pytest.mark.parametrize("is_listed", [*long(False), True])
 async def test_a_resumed_room_keeps_its_code_and_its_listing(party, is_listed):
     laptops = await party.lobby(OpenDiary, TWO, listed=is_listed)
     await laptops[0].room.start()
@@ -87,8 +88,10 @@ class WatchedDiary(Diary):
     max_spectators = 1
 
 
-@pytest.mark.parametrize("is_alone", [False, True])
-@pytest.mark.parametrize("kind", ["code", "ticket", "saved"])
+@pytest.mark.parametrize(
+    ("kind", "is_alone"),
+    grid(["code", "ticket", "saved"], [False, True], in_ci=[("code", False), ("saved", True)]),
+)
 async def test_a_player_who_missed_many_departures_gets_the_seat_back(party, kind, is_alone):
     ada, ben, *_ = await party.match(WatchedDiary, TWO if is_alone else (*TWO, "Cyn"))
     code = ada.room.code
@@ -288,7 +291,7 @@ async def test_the_creator_can_leave_right_after_another_player_has_joined(party
     assert list(listed()) == ["Ben"]
 
 
-@pytest.mark.parametrize("names", [TWO, (*TWO, "Cyn", "Dev")])
+@pytest.mark.parametrize("names", [TWO, *long((*TWO, "Cyn", "Dev"))])
 async def test_players_who_all_close_a_lobby_at_once_leave_no_files(party, rooms_folder, names):
     laptops = await party.lobby(names=names)
     for laptop in laptops:

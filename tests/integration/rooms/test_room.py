@@ -22,6 +22,7 @@ from failover.rooms import (
     StateChanged,
     saved_rooms,
 )
+from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 
@@ -91,15 +92,15 @@ async def test_moves_stay_in_order_and_apply_once_across_a_crash_on_a_lossy_netw
 
 async def test_a_timer_keeps_its_deadline_when_the_host_crashes(party):
     ada, ben, _ = await party.match()
-    await ben.room.send(Diary.set_alarm, 30)
+    await ben.room.send(Diary.set_alarm, 10)
     started = trio.current_time()
-    await trio.sleep(20.5)
-    assert ben.room.time_left(Diary.ring, "alarm") == pytest.approx(9.5, abs=0.1)
+    await trio.sleep(6.5)
+    assert ben.room.time_left(Diary.ring, "alarm") == pytest.approx(3.5, abs=0.1)
     assert ada.room.is_host
     await ada.crash()
     await ben.until(lambda room: "ring alarm" in room.view.lines)
-    assert 30 <= trio.current_time() - started < 32.5  # the clock stops during the election, and loses a tick
-    await trio.sleep(40)
+    assert 10 <= trio.current_time() - started < 12.5  # the clock stops during the election, and loses a tick
+    await trio.sleep(14)
     ben.seen()
     assert ben.room.view.lines.count("ring alarm") == 1
     assert ben.room.time_left(Diary.ring, "alarm") is None
@@ -116,7 +117,7 @@ async def test_a_stall_is_not_a_disconnect(party):
     assert ada.room.view.lines == ["Ada: hello"]
 
 
-@pytest.mark.parametrize("invitation", ["code", "ticket", "typed", "saved"])
+@pytest.mark.parametrize("invitation", [*long("code", "ticket"), "typed", "saved"])
 async def test_a_crashed_player_gets_the_same_seat_back(party, invitation):
     ada, ben, _ = await party.match()
     await ada.crash()

@@ -12,15 +12,14 @@ from failover.rooms.rules.schema import schema_of
 from failover.rooms.session.saved_check import check_saved
 from tests.integration.rooms.support.released import install_save
 from tests.support.paths import RELEASED_DATA
+from tests.support.tiers import grid, long
 from tests.unit.api.programs.make_guest_rooms import DELAY_S, TOKEN, TURNS, Attack, Heal, cards_game
 from tests.unit.api.programs.make_loop_rooms import LAP_TICKS, Laps, Runner, Sprinter
 
 Cards = cards_game()
 ORDERED = {"_type": "Heal", "points": 9}
 
-released_rooms = pytest.mark.parametrize(
-    "folder", sorted(RELEASED_DATA.glob("guests-*/*")), ids=lambda path: f"{path.parent.name}-{path.name}"
-)
+RELEASED_ROOMS = {f"{path.parent.name}-{path.name}": path for path in sorted(RELEASED_DATA.glob("guests-*/*"))}
 
 
 async def resume(wifi, game):
@@ -50,8 +49,8 @@ async def check_whole(wifi, game):
     return response
 
 
-@released_rooms
-@pytest.mark.parametrize("version", [1, 2])
+@pytest.mark.parametrize("folder", RELEASED_ROOMS.values(), ids=list(RELEASED_ROOMS))
+@pytest.mark.parametrize("version", [1, *long(2)])
 async def test_a_released_room_with_a_guest_and_a_lobby_opens_whole(wifi, folder, version):
     install_save(folder, Cards)
     response = await check_whole(wifi, cards_game(version=version))
@@ -83,7 +82,7 @@ EDITS = {
     "inserted field": {"hero_type": Armored},
     "swapped fields": {"hero_type": Swapped},
 }
-each_edit = pytest.mark.parametrize("edit", EDITS.values(), ids=list(EDITS))
+UPDATES = {"edited": {}, "migrated": {"version": 2, "migrate": lambda self, state, version: state}}
 NAMELESS = RELEASED_DATA / "guests-454c94c2" / "snapshot"
 
 
@@ -101,22 +100,32 @@ async def check_refused(wifi, game, message):
     assert path.read_bytes() == before
 
 
-@each_edit
 @pytest.mark.parametrize(
-    "attributes", [{}, {"version": 2, "migrate": lambda self, state, version: state}], ids=["edited", "migrated"]
+    ("update", "edit"), grid(UPDATES, EDITS, in_ci=[("edited", "inserted card"), ("migrated", "swapped fields")])
 )
-async def test_values_are_matched_by_name(wifi, edit, attributes):
+async def test_values_are_matched_by_name(wifi, edit, update):
     await save_with_names(wifi)
-    response = await check_whole(wifi, cards_game(**edit, turns_type=float, **attributes))
-    expected = ([], True) if "card_type" in edit else ([ORDERED], False)
+    response = await check_whole(wifi, cards_game(**EDITS[edit], turns_type=float, **UPDATES[update]))
+    expected = ([], True) if "card_type" in EDITS[edit] else ([ORDERED], False)
     assert (response["events"], response["has_missed_events"]) == expected
 
 
-@released_rooms
-@each_edit
-async def test_a_released_room_survives_a_simple_edit(wifi, folder, edit):
-    install_save(folder, Cards)
-    await check_whole(wifi, cards_game(**edit, version=2))
+@pytest.mark.parametrize(
+    ("edit", "room"),
+    grid(
+        EDITS,
+        RELEASED_ROOMS,
+        in_ci=[
+            ("inserted card", "guests-454c94c2-log"),
+            ("swapped cards", "guests-3dde5ab4-snapshot"),
+            ("inserted field", "guests-a41e69a5-log"),
+            ("swapped fields", "guests-454c94c2-snapshot"),
+        ],
+    ),
+)
+async def test_a_released_room_survives_a_simple_edit(wifi, room, edit):
+    install_save(RELEASED_ROOMS[room], Cards)
+    await check_whole(wifi, cards_game(**EDITS[edit], version=2))
 
 
 async def test_a_value_with_several_readings_is_refused_until_migrate_resolves_it(wifi, caplog):

@@ -62,7 +62,10 @@ def snapshots_received(laptop):
     return laptop.room._link.member._parts.snapshots.received_count
 
 
-@pytest.mark.parametrize(("rate", "mbit"), [(10, 0.6), (10, 0.3), (30, 0.4)])
+@pytest.mark.parametrize(
+    ("rate", "mbit"),
+    [(10, 0.6), pytest.param(10, 0.3, marks=pytest.mark.long), pytest.param(30, 0.4, marks=pytest.mark.long)],
+)
 async def test_a_slow_upload_slows_the_game_in_proportion(party, monkeypatch, rate, mbit):
     sends = Counter()
 
@@ -94,7 +97,7 @@ async def test_the_warning_names_a_slow_link_and_the_game_recovers_with_it(party
     assert (await watch(ada, 2))[0] == pytest.approx(10, abs=0.5)
 
 
-@pytest.mark.parametrize(("slow", "owner"), [(0, "this computer"), (1, "Ben")])
+@pytest.mark.parametrize(("slow", "owner"), [pytest.param(0, "this computer", marks=pytest.mark.long), (1, "Ben")])
 async def test_the_warning_names_a_slow_disk(party, caplog, slow, owner):
     laptops = await start(party, loop(60, size=10), PAIR)
     with trio.move_on_after(8):
@@ -144,8 +147,8 @@ async def test_a_player_does_not_skip_if_that_takes_longer_or_loses_events(party
     assert snapshots_received(cyn) == before
 
 
-async def test_a_return_from_an_outage_is_not_blamed_on_a_slow_link(party):
-    *_, cyn = await start(party, loop(60, size=10))
+async def test_a_return_from_an_outage_is_not_blamed_on_a_slow_link(party, short_log):
+    *_, cyn = await start(party, loop(10, size=10))
     before = snapshots_received(cyn)
     cyn.turn_wifi_off()
     await trio.sleep(11)

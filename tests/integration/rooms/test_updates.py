@@ -29,6 +29,7 @@ from tests.unit.api.programs.make_rooms import ROLLS, Dice, Table, describe
 from tests.unit.rooms.support.games import Diary, League, OpenDiary, SecretDiary
 
 RELEASED = sorted(RELEASED_DATA.glob("rooms-*/*"))
+BONUS_AFTER_S = 25
 OFTEN = failover.Settings(timing=failover.Timing(snapshot_entries=20, kept_entries=5))
 
 
@@ -43,7 +44,7 @@ class Rules(Game[Tally]):
     min_players = 1
 
     def setup(self, ctx):
-        ctx.start_timer(self.bonus, 100, 5)
+        ctx.start_timer(self.bonus, BONUS_AFTER_S, 5)
         return Tally()
 
     @move
@@ -119,7 +120,7 @@ async def test_editing_the_rules_does_not_change_what_has_happened(party, moves,
     assert ada.room.view == Extended(moves, [])
     assert "dropped state.note from the room" in caplog.text
     await ada.room.send(Edited.increase)
-    await trio.sleep(101)
+    await trio.sleep(BONUS_AFTER_S + 1)
     await ada.until(lambda room: room.view == Extended(moves + 510, [moves]))
 
 
@@ -141,7 +142,7 @@ async def test_migrate_runs_once_and_a_timer_without_a_method_is_canceled(party,
     laptops = await play(party, names)
     for _ in range(2):
         laptops = [await reopen(party, Migrated, *each) for each in zip(laptops, names, strict=True)]
-        await trio.sleep(101)
+        await trio.sleep(BONUS_AFTER_S + 1)
         for laptop in laptops:
             await laptop.until(lambda room: room.view == Split([3]))
         for laptop in laptops:

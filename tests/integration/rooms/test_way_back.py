@@ -15,10 +15,12 @@ from failover.net.tickets import Ticket
 from failover.node.bootstrap import archives, startup
 from failover.node.recovery.standings import Standings
 from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, Paused, RoomClosed, Split, saved_rooms
+from failover.rooms.player.connectivity import SEARCH_S
 from failover.rooms.session import departure
 from failover.state.log_records import RemoveMember
 from tests.support.memory_lan import MemoryLanSockets
 from tests.support.relay import Relay
+from tests.support.tiers import grid, long, long_except
 from tests.support.world import AirTransport
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
@@ -79,8 +81,10 @@ async def play_offline(laptop):
 # --- a player who knows nobody who is left ---
 
 
-@pytest.mark.parametrize("has_forked", [False, True])
-@pytest.mark.parametrize("way", ["code", "ticket", "saved"])
+@pytest.mark.parametrize(
+    ("way", "has_forked"),
+    grid(["code", "ticket", "saved"], [False, True], in_ci=[("code", True), ("saved", False)]),
+)
 async def test_a_player_who_knows_no_remaining_player_gets_the_seat_back(party, way, has_forked):
     ada, ben = await party.match(Evening, TWO)
     if has_forked:
@@ -93,7 +97,7 @@ async def test_a_player_who_knows_no_remaining_player_gets_the_seat_back(party, 
     assert (ada.room.seat, ada.seen(Split, MovesDiscarded, MoveRejected)) == (0, [])
 
 
-@pytest.mark.parametrize("has_continued", [False, True])
+@pytest.mark.parametrize("has_continued", [*long(False), True])
 async def test_an_open_room_finds_the_live_game_by_itself(party, monkeypatch, has_continued):
     ada, ben = await party.match(Evening, TWO)
     await go_offline(ada, ben)
@@ -110,7 +114,7 @@ def no_lan(bind, *, hears_calls):
     raise Unreachable("there is no LAN")
 
 
-@pytest.mark.parametrize("way", ["code", "ticket"])
+@pytest.mark.parametrize("way", ["code", *long("ticket")])
 async def test_typing_a_code_is_not_consent_to_lose_moves(party, way):
     ada, ben = await party.match(Evening, TWO)
     await go_offline(ada, ben)
@@ -176,8 +180,10 @@ async def test_a_copy_that_runs_alone_repeats_the_lookup_of_a_typed_code(party, 
     await ada.until(lambda room: room.is_split)
 
 
-@pytest.mark.parametrize("missed", ["players", "departures"])
-@pytest.mark.parametrize("has_forked", [False, True])
+@pytest.mark.parametrize(
+    ("has_forked", "missed"),
+    grid([False, True], ["players", "departures"], in_ci=[(False, "departures"), (True, "players")]),
+)
 async def test_a_game_with_an_older_library_takes_a_player_back(party, monkeypatch, missed, has_forked):
     monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})
     ada, other = await party.match(Evening, TWO)
@@ -242,7 +248,7 @@ class Trio(Evening):
     max_players = 3
 
 
-@pytest.mark.parametrize("is_full", [False, True])
+@pytest.mark.parametrize("is_full", [False, *long(True)])
 async def test_a_late_joiner_can_follow_her_partner_into_the_other_game(party, is_full):
     ada, ben = await party.match(Trio, TWO)
     await go_offline(ada, ben)
@@ -267,7 +273,7 @@ async def test_a_late_joiner_can_follow_her_partner_into_the_other_game(party, i
         assert dev.room.seat == 2 and saved("Dev", given_up=True)
 
 
-@pytest.mark.parametrize("way", ["code", "ticket"])
+@pytest.mark.parametrize("way", ["code", *long("ticket")])
 async def test_a_late_joiner_can_enter_the_other_game_if_it_has_an_older_library(party, monkeypatch, way):
     monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})
     ada, ben = await party.match(Evening, TWO)
@@ -290,8 +296,9 @@ class PatientEvening(Evening):
     continue_after_s = None
 
 
-@pytest.mark.parametrize("game", [Evening, PatientEvening])
-@pytest.mark.parametrize("absence", ["closed", "offline"])
+@pytest.mark.parametrize(
+    ("absence", "game"), grid(["closed", "offline"], [Evening, PatientEvening], in_ci=[("offline", Evening)])
+)
 async def test_a_pause_suggests_the_current_code_if_nothing_else_leads_to_the_game(party, game, absence):
     ada, ben = await party.match(game, TWO)
     old_code = ben.room.code
@@ -339,7 +346,7 @@ async def test_a_pause_suggests_no_code_while_the_newer_game_is_connected_but_pa
     eve.turn_wifi_off()
     await dev.until(lambda room: room.is_paused)
     ben = await party.open(PatientEvening, "Ben", dev.room.code)
-    await trio.sleep(60)
+    await trio.sleep(2 * SEARCH_S)
     assert [each.advice for each in ben.seen(Paused) if each.advice] == [
         "Dev joined after you and is also waiting. Ask Dev who is missing now."
     ]
@@ -358,7 +365,7 @@ async def test_the_suggestion_is_made_once_and_ends_with_its_pause(party):
     assert [bool(each.advice) for each in ada.seen(Paused)] == [False, True, False]
 
 
-@pytest.mark.parametrize("departures", [0, SECRETS_MAX + 1])
+@pytest.mark.parametrize("departures", [*long(0), SECRETS_MAX + 1])
 async def test_a_player_who_was_kicked_after_a_fork_is_told_and_keeps_an_archive(party, departures):
     ada, ben = await party.match(Evening, TWO)
     await ben.room.send(Diary.write, "shared")
@@ -518,7 +525,7 @@ async def forge_room(party, monkeypatch, ticket):
         return await party.open(Evening, "Eve")
 
 
-@pytest.mark.parametrize("claim", list(Standing))
+@pytest.mark.parametrize("claim", long_except([Standing.MEMBER, Standing.REMOVED], Standing))
 async def test_a_matching_cluster_id_earns_nothing(party, monkeypatch, claim):
     ada, ben = await party.match(Evening, TWO)
     await ada.room.send(Diary.write, "private")

@@ -164,7 +164,7 @@ async def test_a_command_that_keeps_failing_moves_to_a_machine_where_it_works(se
     assert [run.machine for run in service.runs].count("m2") == 1
 
 
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, *long(3)])
 async def test_a_command_that_fails_everywhere_is_reported_while_the_store_keeps_working(service, size):
     machines = await service.start(*["broken"] * size)
     for _ in range(40):

@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from failover.rooms import InvalidMove, SeatMoved, SeatRequested, saved_rooms
+from failover.rooms.host import guest_presence
 from failover.rooms.host.claims import CLAIMS_MAX, FORMER_PHONES_MAX
-from failover.rooms.host.guest_presence import CLAIM_S
 from failover.rooms.player.requests import send_command
 from failover.rooms.protocol import commands
 from tests.integration.rooms.support.phones import Parlor
@@ -41,9 +41,19 @@ async def status(phone):
 
 
 @pytest.mark.parametrize(
-    ("name", "wait_s"), [("Ann", 660), (" ANN", 10), ("Ann\u200b", 10), ("\u200fAnn\ufe0f", 10)]
+    ("name", "wait_s"),
+    [
+        ("Ann", 50),
+        pytest.param("Ann", 660, marks=pytest.mark.long),
+        (" ANN", 10),
+        ("Ann\u200b", 10),
+        ("\u200fAnn\ufe0f", 10),
+    ],
 )
-async def test_neither_a_name_nor_an_address_nor_any_wait_gives_a_phone_the_seat(wifi, table, name, wait_s):
+async def test_neither_a_name_nor_an_address_nor_any_wait_gives_a_phone_the_seat(
+    wifi, table, name, wait_s, monkeypatch
+):
+    monkeypatch.setattr(Parlor, "guest_away_s", 20)
     screen, ann, bob = table
     ann.is_locked = bob.is_locked = True
     await trio.sleep(wait_s)
@@ -116,7 +126,8 @@ async def test_a_second_approval_shuts_out_an_impostor_and_repeats_no_call(wifi,
     assert (await borrowed.look())["view"]["words"] == ["one", "two"]
 
 
-async def test_a_guest_who_is_the_owner_only_while_a_phone_is_dark_cannot_empty_its_seat(wifi, table):
+async def test_a_guest_who_is_the_owner_only_while_a_phone_is_dark_cannot_empty_its_seat(wifi, table, monkeypatch):
+    monkeypatch.setattr(Parlor, "guest_away_s", 20)
     screen, ann, bob = table
     ann.is_locked = True
     await trio.sleep(10)
@@ -172,7 +183,8 @@ async def test_a_guest_cannot_approve_even_as_the_owner_and_neither_can_a_comput
     assert await status(second_tab) == 410
 
 
-async def test_a_request_ends_when_its_phone_takes_another_name_or_after_a_while(wifi):
+async def test_a_request_ends_when_its_phone_takes_another_name_or_after_a_while(wifi, monkeypatch):
+    monkeypatch.setattr(guest_presence, "CLAIM_S", 20)
     screen = await wifi.screen("TV")
     await wifi.guest(screen, "Sam")
     other = wifi.phone(screen)
@@ -182,7 +194,7 @@ async def test_a_request_ends_when_its_phone_takes_another_name_or_after_a_while
     responses = [await wifi.phone(screen).join("Sam") for _ in range(CLAIMS_MAX + 1)]
     assert "Too many phones" in responses[-1]["error"]
     assert len({each.number for each in requests(screen)}) == CLAIMS_MAX
-    await trio.sleep(CLAIM_S + 1)
+    await trio.sleep(guest_presence.CLAIM_S + 1)
     assert requests(screen) == ()
 
 

@@ -9,6 +9,7 @@ import trio
 from failover.rooms import Game
 from failover.rooms.guests import server
 from failover.rooms.host.guest_presence import ABSENT_S
+from tests.support.tiers import long
 
 AWAY_S = 15
 
@@ -30,7 +31,7 @@ def locks(monkeypatch) -> list[None]:
     return held
 
 
-@pytest.mark.parametrize("is_paused", [False, True])
+@pytest.mark.parametrize("is_paused", [False, *long(True)])
 async def test_every_computer_stays_awake_until_the_last_phone_is_gone(wifi, locks, monkeypatch, is_paused):
     monkeypatch.setattr(server, "_is_simulated", lambda surroundings: False)
     monkeypatch.setattr(Game, "guest_away_s", AWAY_S)

@@ -16,7 +16,7 @@ from failover.rooms.host import seating
 from failover.rooms.host.guest_presence import ABSENT_S
 from tests.integration.rooms.support.phones import Parlor
 
-AWAY_S = 80
+AWAY_S = 24
 
 
 class Roll(Parlor):
@@ -72,8 +72,8 @@ async def test_going_dark_starts_nothing_but_a_long_silence_ends_the_waiting(wif
 async def test_no_match_starts_by_itself_while_every_screen_is_dark(wifi):
     (screen,), (ann, bob) = await lobby(wifi, count=2)
     await ann.call("ready")
-    await lock(bob, seconds=60)
-    await lock(ann, seconds=AWAY_S - 30)
+    await lock(bob, seconds=0.75 * AWAY_S)
+    await lock(ann, seconds=0.75 * AWAY_S)
     screen.seen()
     assert (screen.room.phase, [each.name for each in screen.room.lineup]) == ("lobby", ["Ann"])
     ann.is_locked = False
@@ -113,10 +113,10 @@ async def test_a_closed_tab_stays_on_the_list_until_an_owner_frees_its_seat(wifi
 async def test_a_guest_stays_away_across_a_host_migration_and_the_next_host_ends_the_wait(wifi):
     (first, _, third), (ann, bob) = await lobby(wifi, laptops=3, count=2)
     await ann.call("ready")
-    await lock(bob, seconds=60)
+    await lock(bob, seconds=0.75 * AWAY_S)
     assert first.room.is_host
     await first.crash()
-    await trio.sleep(60)
+    await trio.sleep(0.75 * AWAY_S)
     assert names((await ann.look())["lineup"]) == ["Ann", "Bob"]
     await trio.sleep(AWAY_S)
     third.seen()

@@ -9,6 +9,7 @@ import trio
 
 from failover.rooms.guests.report import Reporter
 from tests.integration.rooms.support.phones import Runners
+from tests.support.tiers import long
 
 
 class Page:
@@ -51,7 +52,7 @@ async def start(wifi, laptop, count=2):
     return pages
 
 
-@pytest.mark.parametrize("gateway", [0, 1], ids=["host", "follower"])
+@pytest.mark.parametrize("gateway", [*long(0), 1], ids=["host", "follower"])
 async def test_a_phone_follows_the_ticks_and_one_whose_view_is_still_gets_only_heartbeats(wifi, gateway):
     runner, idler = await start(wifi, (await wifi.screens(2, Runners))[gateway])
     idler.responses.clear()
