@@ -40,7 +40,8 @@ except StorageInUse as error:
 
 def in_second_process(path) -> str:
     command = [sys.executable, "-c", SECOND_PROCESS, str(path)]
-    done = subprocess.run(command, capture_output=True, text=True, check=True, cwd=os.getcwd())
+    done = subprocess.run(command, capture_output=True, text=True, check=False, cwd=os.getcwd())
+    assert done.returncode == 0, done.stderr
     return done.stdout
 
 
