@@ -140,6 +140,7 @@ def test_the_notice_about_discarded_moves_survives_a_reload(game, browser):
         until(browser, "room.notice.includes('moves were discarded')")
 
 
+@pytest.mark.long
 def test_a_notice_about_another_copy_ends_when_it_is_no_longer_true(game, browser):
     with create_room(game, name="TV", plays=False) as room:
         play(browser, room)
@@ -173,6 +174,7 @@ def test_a_retry_that_an_older_member_rejects_as_outdated_may_have_counted(game,
         assert "may have counted" in browser.run(REJECT_A_RETRY, OUTDATED)
 
 
+@pytest.mark.long
 def test_a_page_shows_that_it_is_reconnecting_if_its_member_answers_only_pings(game, browser):
     with create_room(game, name="TV", plays=False) as room:
         play(browser, room)

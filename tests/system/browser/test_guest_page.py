@@ -46,6 +46,7 @@ def start(phone, room, name="Ben"):
     until(room, lambda: room.phase == "playing")
 
 
+@pytest.mark.long
 def test_the_card_game_is_played_with_buttons(phone, open_room):
     room = open_room(Eights)
     start(phone, room)
@@ -230,6 +231,7 @@ def test_a_join_that_waits_shows_why_and_the_focus_follows_it(phone, open_room):
     assert phone.browser.run("return [notice.textContent, document.activeElement.id]") == ["", "headline"]
 
 
+@pytest.mark.long
 def test_the_owner_sees_and_frees_the_seat_of_a_closed_tab(phone, open_room):
     class Hasty(Words):
         guest_away_s = 0

@@ -6,6 +6,8 @@ bounds it.
 
 from __future__ import annotations
 
+import pytest
+
 from tests.system.network.support.homes import Router
 from tests.system.network.support.links import Line, Route
 from tests.system.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
@@ -26,6 +28,7 @@ def test_distant_members_survive_the_crash_of_their_host(open_homes, play_in, tm
     assert check_exactly_once(cluster, tmp_path) > 40
 
 
+@pytest.mark.long
 def test_a_follower_and_then_the_host_change_their_address_during_a_game(open_homes, play_in, tmp_path):
     homes = open_homes(*[Router.NONE] * 3)
     homes.emulate(FAR, seed=13)

@@ -25,6 +25,7 @@ def test_invalid_option_values_are_rejected(read, text):
         read(text)
 
 
+@pytest.mark.long
 def test_a_short_run_reports_its_measurements_and_removes_its_namespaces(monkeypatch, require, tmp_path, capsys):
     try:
         check_machine("nft", "conntrack")

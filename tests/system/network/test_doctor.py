@@ -70,7 +70,7 @@ def start_relay(open_homes, require) -> Iterator[Callable[[Place], str]]:
     ("router", "with_one", "with_two"),
     [
         pytest.param(Router.NONE, "ok: no NAT", "ok: no NAT", marks=pytest.mark.long),
-        (Router.CONE, "ok: probably a cone NAT", "ok: cone NAT"),
+        pytest.param(Router.CONE, "ok: probably a cone NAT", "ok: cone NAT", marks=pytest.mark.long),
         (Router.RANDOM, "warn: probably a symmetric NAT", "warn: symmetric NAT"),
     ],
 )
@@ -111,6 +111,7 @@ def test_without_a_relay_nothing_leaves_the_home(open_homes):
     assert "enable UPnP" in report.advice
 
 
+@pytest.mark.long
 def test_a_dead_relay_fails_the_check_without_hiding_a_working_one(open_homes, start_relay):
     here, server = open_homes(Router.CONE, Router.NONE).members
     dead, alive = f"{server.address}:{RELAY_PORT + 1}", start_relay(server)

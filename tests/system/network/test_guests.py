@@ -11,7 +11,6 @@ import signal
 
 import pytest
 
-from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.browser.support.phones import open_phone, require_engines
 from tests.system.network.support.evening import NAMES, Evening
@@ -85,7 +84,7 @@ class SpiedEvening(Evening):
 
 
 def three_laptops(evening):
-    evening.begin(3, 3)
+    evening.begin(3, 5)
     evening.kill(victim := evening.host())
     evening.settle()
     evening.reload()  # the pages that came from the killed laptop have moved
@@ -145,7 +144,8 @@ def unplugged_laptops(evening):
         evening.settle()
 
 
-@pytest.mark.parametrize("story", [three_laptops, *long(two_laptops, one_laptop, unplugged_laptops)])
+@pytest.mark.long
+@pytest.mark.parametrize("story", [three_laptops, two_laptops, one_laptop, unplugged_laptops])
 def test_every_tap_counts_once_and_every_guest_keeps_their_seat_and_their_secret(
     story, tmp_path, require, open_lan
 ):
@@ -197,6 +197,7 @@ def test_a_phone_stays_in_its_own_copy_of_a_split_game(tmp_path, require, lan):
     call_inside(lan.namespaces[phones], play)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("plays_in_both", [False, True])
 def test_a_phone_keeps_track_of_which_copy_has_its_latest_move(plays_in_both, tmp_path, require, lan):
     require_engines(require, "chromium")

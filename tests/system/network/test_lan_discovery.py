@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
+import pytest
+
 from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.network.support.namespaces import run
@@ -89,6 +91,7 @@ def test_a_listed_game_can_be_joined_after_its_computer_changes_networks(lan):
             assert code_of(bob) == code
 
 
+@pytest.mark.long
 def test_a_listed_game_can_be_joined_after_the_member_that_listed_it_is_killed(lan):
     with ExitStack() as founder, ExitStack() as guests:
         ada = founder.enter_context(member(lan, 0, LOBBY, create=True))

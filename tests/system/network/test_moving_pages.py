@@ -210,7 +210,8 @@ def tap_during_moves(evening, moments, delay_file):
     evening.check()
 
 
-@pytest.mark.parametrize("moments", [MOMENTS, *long(MANY_MOMENTS)], ids=["some", "many"])
+@pytest.mark.long
+@pytest.mark.parametrize("moments", [MOMENTS, MANY_MOMENTS], ids=["some", "many"])
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_tap_counts_once_while_the_page_is_moving(play, tmp_path, engine, moments):
     delay_file = tmp_path / "delay"
@@ -225,7 +226,7 @@ def test_a_tap_counts_once_while_the_page_is_moving(play, tmp_path, engine, mome
 @pytest.mark.parametrize(
     "moments", [[Moment("beforeunload", 0), LAST_MOMENT], *long(MANY_MOMENTS)], ids=["some", "many"]
 )
-@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize("engine", ["webkit", *long("chromium")])
 def test_two_calls_in_a_row_count_once_each_while_the_page_is_moving(play, tmp_path, engine, moments):
     delay_file = tmp_path / "delay"
     page = tmp_path / "page"

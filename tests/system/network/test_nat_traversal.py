@@ -84,6 +84,7 @@ def test_a_game_continues_after_a_nat_drops_its_mappings(open_homes, play_in, tm
     assert check_exactly_once(cluster, tmp_path) > 80
 
 
+@pytest.mark.long
 def test_members_behind_the_same_nat_connect_over_their_lan(open_homes, play_in):
     homes = open_homes(Router.NONE, Home(Router.CONE, members=2))
     cluster = play_in(homes)
@@ -91,6 +92,7 @@ def test_members_behind_the_same_nat_connect_over_their_lan(open_homes, play_in)
     wait_for_paths(cluster, a, b, "lan")
 
 
+@pytest.mark.long
 def test_a_housemate_of_the_only_reachable_member_connects_directly_to_another_home(open_homes, tmp_path):
     """The housemate's only direct path is on its LAN, so no peer can report its public address."""
     homes = open_homes(Home(Router.CONE, members=2), Router.CONE)

@@ -83,8 +83,8 @@ def game(lan, tmp_path, observer):
 
 
 @pytest.mark.parametrize("victim", ["host", *long("client")])
-@pytest.mark.parametrize("fault", ["kill", "freeze", "link", *long("power")])
-@pytest.mark.parametrize("count", [3, 2])
+@pytest.mark.parametrize("fault", ["link", *long("kill", "freeze", "power")])
+@pytest.mark.parametrize("count", [3, *long(2)])
 def test_play_continues_when_a_laptop_is_lost_and_when_it_returns(lan, game, count, fault, victim):
     game.gather(count)
     for number in game.running:
@@ -135,7 +135,8 @@ def test_a_save_fails_if_the_next_host_has_loaded_since_the_last_poll(game, coun
     game.check_history()
 
 
-@pytest.mark.parametrize("rejoining", ["host", *long("client")])
+@pytest.mark.long
+@pytest.mark.parametrize("rejoining", ["host", "client"])
 def test_both_sides_of_a_cut_path_keep_their_saves_until_one_rejoins(lan, game, rejoining):
     game.gather(2)
     common = game.play(0)
@@ -175,7 +176,7 @@ def test_ipv4_sockets_find_the_host_when_the_members_are_connected_over_ipv6(lan
 
 
 @pytest.mark.usefixtures("relaxed_timing")
-@pytest.mark.parametrize("moved", ["host", "client"])
+@pytest.mark.parametrize("moved", ["host", *long("client")])
 def test_clients_reconnect_after_a_change_of_address(lan, game, moved):
     game.gather(3)
     host = game.wait_for_host()

@@ -80,6 +80,7 @@ def test_a_partitioned_host_stops_before_the_next_host_starts(lan, cluster, tmp_
     assert not done, f"rejected commands were applied: {done}"
 
 
+@pytest.mark.long
 def test_a_host_that_can_receive_but_not_send_stops_before_the_next_host_starts(lan, cluster, tmp_path):
     host = cluster.host
     place = cluster.members.index(host)

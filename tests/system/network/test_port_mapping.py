@@ -158,7 +158,7 @@ def test_a_member_maps_its_port_again_on_a_new_network(open_homes, start, tmp_pa
 
 
 # miniupnpd's PCP error for this case is a generic one, so the diagnosis comes from the other two protocols.
-@pytest.mark.parametrize("protocol", [None, "NAT-PMP", "UPnP"])
+@pytest.mark.parametrize("protocol", [None, *long("NAT-PMP", "UPnP")])
 def test_a_router_behind_a_carrier_grade_nat_is_not_published(open_homes, start, tmp_path, protocol):
     [here] = open_homes(Router.CONE).members
     ip(here.home.namespace, "addr flush dev wan", "addr add 100.64.0.7/24 dev wan")

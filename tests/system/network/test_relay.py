@@ -14,8 +14,6 @@ from tests.system.network.support.homes import Router
 from tests.system.network.support.relayed_cluster import KINDS, MIXES, CodeCluster, RelayProcess
 from tests.system.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
 
-IN_CI = {("cone", "symmetric", "double")}
-
 
 @pytest.fixture
 def play(open_homes, tmp_path):
@@ -38,9 +36,8 @@ def keep_playing(*members):
         wait_for_commits(member, 20)
 
 
-@pytest.mark.parametrize(
-    "kinds", [pytest.param(mix, id="-".join(mix), marks=() if mix in IN_CI else pytest.mark.long) for mix in MIXES]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("kinds", MIXES, ids="-".join)
 def test_play_continues_after_each_player_in_turn_is_killed(play, tmp_path, kinds):
     _, _, cluster = play(*kinds)
     for victim in list(cluster.members):

@@ -117,6 +117,7 @@ def internet(open_internet):
     return open_internet(Router.CONE, Router.RANDOM, Router.RANDOM)
 
 
+@pytest.mark.long
 def test_hexhold_players_in_three_homes_join_by_code_and_outlive_the_host(internet, observer):
     fast = ("--pace", "0.02", "--heartbeat", "0.05")
     ada = internet.hexhold(0, "Ada", "host", "--headless", "--players", "3", "--relay", internet.relay, *fast)

@@ -51,6 +51,7 @@ def test_two_players_on_a_relayed_path_are_killed_in_turn(party):
     party.kill_in_turn(20, "relayed")
 
 
+@pytest.mark.long
 def test_cutting_the_link_between_two_players_pauses_both(party, homes):
     with party.playing():
         homes.cut(homes.homes[0])

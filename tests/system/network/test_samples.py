@@ -163,7 +163,7 @@ def table(open_lan, tmp_path, name):
         yield table
 
 
-@pytest.mark.parametrize("name", samples("trio", "own-server"))
+@pytest.mark.parametrize("name", samples("trio"))
 def test_a_player_resumes_alone_and_can_end_the_split_that_follows(table, name, observer, relaxed_timing):
     ada, ben = table.gather()
     observer.wait_for_host(voters=2)

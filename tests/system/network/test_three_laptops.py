@@ -9,13 +9,13 @@ from itertools import permutations
 
 import pytest
 
-from tests.support.tiers import long, long_after
 from tests.system.network.support.laptops import Hexholders
 
 
-@pytest.mark.parametrize("play", ["idle", *long("moving")])
-@pytest.mark.parametrize("returning", ["same order", *long("reverse order")])
-@pytest.mark.parametrize("order", long_after(1, permutations(range(3))), ids=str)
+@pytest.mark.long
+@pytest.mark.parametrize("play", ["idle", "moving"])
+@pytest.mark.parametrize("returning", ["same order", "reverse order"])
+@pytest.mark.parametrize("order", list(permutations(range(3))), ids=str)
 def test_hexhold_continues_down_to_one_laptop_and_reunites(lan, tmp_path, observer, order, returning, play):
     first, second, last = order
     with Hexholders(lan.namespaces, tmp_path, observer) as game:

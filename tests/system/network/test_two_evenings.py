@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.browser.support.phones import open_phone, require_engines
 from tests.system.network.support.namespaces import call_inside, inside
@@ -161,7 +160,8 @@ def edit_the_game(table):
     table.edit("rules.py", "\n    @tick(60, stream=True)", MIGRATION)
 
 
-@pytest.mark.parametrize("end_the_evening", [quit_in_turn, *long(lose_power)])
+@pytest.mark.long
+@pytest.mark.parametrize("end_the_evening", [quit_in_turn, lose_power])
 def test_every_move_counts_once_and_everyone_keeps_their_seat(end_the_evening, lan, tmp_path, observer, require):
     require_engines(require, *GUESTS.values())
 

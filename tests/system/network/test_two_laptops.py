@@ -49,6 +49,7 @@ def test_a_stall_and_a_restart_of_the_access_point_fork_nothing(lan, game):
     assert game.wait_for_pair().generation == before
 
 
+@pytest.mark.long
 def test_both_sides_of_a_cut_path_keep_their_moves_until_one_gives_up(lan, game):
     game.gather()
     game.wait_for_pair()
@@ -78,7 +79,8 @@ def test_a_player_who_restarts_during_a_pause_sees_the_code_and_can_continue(lan
     game.play(1)
 
 
-@pytest.mark.parametrize("router", [Router.CONE, *long(Router.RANDOM)])
+@pytest.mark.long
+@pytest.mark.parametrize("router", [Router.CONE, Router.RANDOM])
 def test_of_two_homes_only_the_one_that_reaches_the_relay_continues(open_homes, tmp_path, observer, router):
     homes = open_homes(router, router, Router.NONE)
     *places, server = homes.members

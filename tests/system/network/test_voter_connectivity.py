@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.support.instrumentation import RELAXED
 from tests.system.network.support.homes import Router
 from tests.system.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
@@ -15,6 +17,7 @@ class Unconverged(Cluster):
         pass
 
 
+@pytest.mark.long
 def test_a_player_on_a_hotspot_gives_up_the_vote_and_the_game_survives_the_host(open_homes, tmp_path):
     """Hole punching fails between the hotspot's symmetric NAT and the two cone NATs."""
     homes = open_homes(Router.NONE, Router.CONE, Router.RANDOM, Router.CONE)

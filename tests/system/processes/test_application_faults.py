@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from tests.support.instrumentation import RELAXED
-from tests.support.tiers import long
 from tests.system.processes.support.cluster_checks import (
     check_exactly_once,
     events_of,
@@ -38,7 +37,8 @@ def test_a_failing_server_function_is_restarted_if_there_is_no_other_member(open
     assert host.ask("request", body="after")["reply"] == "1"
 
 
-@pytest.mark.parametrize("limit", ["serve_hang_s", *long("alive_s")])
+@pytest.mark.long
+@pytest.mark.parametrize("limit", ["serve_hang_s", "alive_s"])
 def test_a_server_function_that_hangs_is_replaced(open_cluster, tmp_path, limit):
     limits = {"serve_hang_s": 3600.0, "alive_s": 3600.0, limit: 2.0}
     cluster = open_cluster(3, replace(RELAXED, **limits), alive=limit == "alive_s")

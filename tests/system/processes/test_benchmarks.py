@@ -6,9 +6,12 @@ import json
 import subprocess
 import sys
 
+import pytest
+
 from tests.support.paths import ROOT
 
 
+@pytest.mark.long
 def test_the_benchmarks_of_single_components_report_results(tmp_path):
     names = ("core", "log-length", "net-cost", "full-machines", "objects")
     command = (sys.executable, "-m", "tests.tools.benchmarks", *names, "--quick", "--json", tmp_path / "rows.json")

@@ -68,6 +68,7 @@ def start(require, monkeypatch):
     display.close()
 
 
+@pytest.mark.long
 def test_the_original_is_playable(start):
     (port,) = map(str, free_ports(1))
     start("socket_server.py", port)
@@ -76,6 +77,7 @@ def test_the_original_is_playable(start):
     ada.sees_motion()
 
 
+@pytest.mark.long
 def test_the_socket_version_keeps_its_cars_when_the_host_is_killed_and_offers_choices(start, observer):
     (port,) = map(str, free_ports(1))
     players = {"Ada": start("socket_hosted.py", "Ada", port)}
@@ -126,6 +128,7 @@ def play_through_a_kill(start, observer, tmp_path, program):
     assert survivor.close() == 0
 
 
+@pytest.mark.long
 def test_the_balls_keep_flying_when_the_host_is_killed_and_wait_after_a_resume(start, observer):
     ada = start("window.py", "Ada")
     code = ada.shown("status").split()[1]

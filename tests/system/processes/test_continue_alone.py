@@ -10,6 +10,7 @@ from tests.support.waiting import wait_for
 from tests.system.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
 
 
+@pytest.mark.long
 def test_a_crashed_host_rejoins_the_survivor_that_continued_alone(open_cluster, tmp_path):
     cluster = open_cluster(2)
     host, other = cluster.host, cluster.others[0]

@@ -30,6 +30,7 @@ def local(source: Path, folder: Path, *replaced: tuple[str, str]) -> Path:
     return script
 
 
+@pytest.mark.long
 def test_the_counter_keeps_counting_when_the_host_is_killed(tmp_path, observer):
     script = local(
         EXAMPLES / "counter.py", tmp_path, ("create=ticket is None", 'create=ticket is None, bind="127.0.0.1"')

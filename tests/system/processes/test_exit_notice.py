@@ -13,7 +13,6 @@ import pytest
 from failover import Settings
 from failover.node.hosting.watchdog_runner import POLL_INTERVAL_S
 from tests.support.instrumentation import RELAXED
-from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.processes.support.cluster_checks import events_of
 from tests.system.support.children import Child
@@ -85,7 +84,8 @@ def test_a_forked_child_has_no_lease_and_does_not_delay_the_notice(open_cluster,
     assert cause == "crashed"
 
 
-@pytest.mark.parametrize("action", ["exec", *long("close_descriptors")])
+@pytest.mark.long
+@pytest.mark.parametrize("action", ["exec", "close_descriptors"])
 def test_a_closed_pipe_ends_the_watchdog_without_a_notice(open_cluster, action):
     cluster = open_cluster(3, worker=WORKER)
     host = cluster.wait_until_watched()
@@ -95,6 +95,7 @@ def test_a_closed_pipe_ends_the_watchdog_without_a_notice(open_cluster, action):
     assert host.is_running()
 
 
+@pytest.mark.long
 def test_a_process_that_ends_long_after_closing_its_pipe_is_still_reported(open_cluster):
     cluster = open_cluster(3, ENDLESS, worker=WORKER)
     host = cluster.wait_until_watched()
@@ -108,6 +109,7 @@ def test_a_process_that_ends_long_after_closing_its_pipe_is_still_reported(open_
     assert cause_of_failover(cluster, host, exit_slowly) == "crashed"
 
 
+@pytest.mark.long
 def test_a_stopped_host_and_a_killed_process_tree_fall_back_to_the_timeout(open_cluster):
     cluster = open_cluster(3)
     host = cluster.wait_until_watched()

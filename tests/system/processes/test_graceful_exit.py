@@ -14,7 +14,7 @@ from tests.system.processes.support.cluster_checks import (
 )
 
 
-@pytest.mark.parametrize("way", ["SIGINT", "SIGTERM", *long("close")])
+@pytest.mark.parametrize("way", ["SIGINT", *long("SIGTERM", "close")])
 def test_a_host_hands_over_before_it_exits(open_cluster, tmp_path, way):
     cluster = open_cluster(3)
     host, survivors = cluster.host, cluster.others

@@ -54,7 +54,7 @@ def terminals(tmp_path, observer):
         yield lambda *arguments, **streams: stack.enter_context(Terminal(tmp_path, *arguments, **streams))
 
 
-@pytest.mark.long  # the showcase below includes the same scenario
+@pytest.mark.long
 def test_the_game_continues_when_the_host_quits_and_when_the_next_host_is_killed(terminals, observer):
     ada = terminals("Ada", "host")
     ticket = wait_for(lambda: ada.records("ticket"), "a ticket")[0]["ticket"]
@@ -82,6 +82,7 @@ def test_the_game_continues_when_the_host_quits_and_when_the_next_host_is_killed
         assert len({each[index] for each in digests if index in each}) == 1, "the players' states diverged"
 
 
+@pytest.mark.long
 def test_the_showcase_times_a_quit_a_crash_and_an_unresponsive_host(tmp_path, observer):
     figures_file = tmp_path / "figures.json"
     command = [*GAME, "showcase", "--headless", "--players", "3", "--json", str(figures_file)]

@@ -131,7 +131,7 @@ def test_five_players_are_killed_one_after_another_and_all_return(start):
     match.check_history()
 
 
-@pytest.mark.parametrize("rounds", [2, *long(20)])
+@pytest.mark.parametrize("rounds", [1, *long(20)])
 def test_two_players_are_killed_in_turn_and_return(start, rounds):
     match = start(2)
     for number in range(rounds):

@@ -37,6 +37,7 @@ def players(tmp_path, observer, relaxed_timing):
         ben.kill()
 
 
+@pytest.mark.long
 def test_both_sides_of_a_split_are_told_and_one_gives_up_its_game(players):
     ada, ben = players
     ada.kill()

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
@@ -71,7 +72,7 @@ def test_the_story_is_playable_without_the_library():
         game.expect(0, "Story: Once upon$")
 
 
-@pytest.mark.parametrize("fatal_line", ["unsaved", "saved"])
+@pytest.mark.parametrize("fatal_line", ["saved", *long("unsaved")])
 def test_a_retried_move_is_applied_once_and_a_restarted_client_can_move(tmp_path, observer, fatal_line):
     (port,) = map(str, free_ports(1))
     probe = (str(tmp_path), str(STORY / "hosted.py"))
@@ -94,13 +95,7 @@ def test_a_retried_move_is_applied_once_and_a_restarted_client_can_move(tmp_path
 
 
 @pytest.mark.parametrize(
-    "interrupted",
-    [
-        "late transact",
-        "load compare_and_set",
-        pytest.param("load get:token", marks=pytest.mark.long),
-        pytest.param("load get:world", marks=pytest.mark.long),
-    ],
+    "interrupted", ["late transact", *long("load compare_and_set", "load get:token", "load get:world")]
 )
 def test_a_frozen_host_of_a_dictionary_can_neither_save_nor_lock_out_the_next(tmp_path, observer, interrupted):
     recipe = tmp_path / "recipe.py"

@@ -36,6 +36,7 @@ input()
 """
 
 
+@pytest.mark.long
 def test_the_idle_lock_is_released_with_the_last_phone_and_with_the_room(require, tmp_path):
     require(shutil.which("dbus-daemon") is not None, "dbus-daemon is not installed")
     with (

@@ -75,6 +75,7 @@ def try_to_bind(udp_socket, port):
     return True
 
 
+@pytest.mark.long
 def test_restarted_members_reconnect_when_their_old_ports_are_taken(open_cluster, tmp_path):
     """All three are killed at once. Two restart on new ports, and the third keeps its port."""
     cluster = open_cluster(3, Settings())

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 from tests.system.processes.support.example_runner import Terminals
 
@@ -48,7 +49,7 @@ def test_positions_and_hits_continue_when_the_host_quits(tmp_path):
     assert int(counted) >= int(known) > 5
 
 
-@pytest.mark.parametrize("crash_after_s", ["0.0", "0.001", "1.0"])
+@pytest.mark.parametrize("crash_after_s", ["0.001", *long("0.0", "1.0")])
 def test_a_sword_is_bought_exactly_once_regardless_of_when_the_game_crashes(tmp_path, crash_after_s):
     printed = run_example(
         "exactly-once-requests.md", tmp_path, ("move_on_after(0.001)", f"move_on_after({crash_after_s})")

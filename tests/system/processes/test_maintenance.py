@@ -143,6 +143,7 @@ def test_the_last_machine_recovers_the_cluster_and_a_returning_machine_rejoins_i
     assert [office.ask(name, "get", "kept") for name in MACHINES] == ["yes"] * 3
 
 
+@pytest.mark.long
 def test_a_machine_is_replaced_and_a_rolling_restart_grows_the_cluster_and_rotates_its_secrets(office):
     """The procedures share one rolling restart, which takes most of the time. An upgrade has the same steps."""
     office.ask("ann", "put", "kept", "yes")

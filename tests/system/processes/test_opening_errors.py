@@ -52,6 +52,7 @@ def test_a_truncated_ticket_is_refused(open_cluster, complaint):
     assert complaint(ticket=ticket[:-4]).startswith("BadTicket: ")
 
 
+@pytest.mark.long
 def test_joining_a_game_that_has_ended_reports_the_address_that_was_tried(open_cluster, complaint):
     cluster = open_cluster(1)
     ticket = cluster.host.ask("invite", uses=1)["ticket"]

@@ -1,5 +1,7 @@
 """Without a quorum nothing is committed, and the remaining members report the loss."""
 
+import pytest
+
 from tests.system.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
 
 
@@ -20,6 +22,7 @@ def test_the_survivor_of_two_members_reports_quorum_loss_and_recovery(open_clust
     check_exactly_once(cluster, tmp_path)
 
 
+@pytest.mark.long
 def test_a_host_that_loses_its_quorum_stops(open_cluster, tmp_path):
     cluster = open_cluster(2)
     host, other = cluster.host, cluster.others[0]
@@ -35,6 +38,7 @@ def test_a_host_that_loses_its_quorum_stops(open_cluster, tmp_path):
     check_exactly_once(cluster, tmp_path)
 
 
+@pytest.mark.long
 def test_a_host_migration_with_a_quorum_does_not_report_quorum_loss(open_cluster):
     cluster = open_cluster(3)
     host, *others = cluster.host, *cluster.others

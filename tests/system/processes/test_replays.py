@@ -85,6 +85,7 @@ def kill_the_host(players: list[Player], *, silently: bool = False) -> Player:
     return host
 
 
+@pytest.mark.long
 def test_the_replays_of_a_game_whose_host_was_killed_are_valid_and_agree(stack, tmp_path, observer):
     """This includes the replay of the killed host, which restarts from its storage file."""
     table = ["--players", "3", "--map", "small", "--rounds", "3"]

@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from failover.rooms import Player
+from tests.support.tiers import long_after
 from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 
@@ -71,7 +72,7 @@ class Table(Terminals):
             assert self.running[number].finish() == 0
 
 
-@pytest.mark.parametrize("port", DETAILS)
+@pytest.mark.parametrize("port", long_after(1, DETAILS))
 def test_an_engine_ends_in_the_same_state_as_without_a_room(port, observer):
     moves, result, details = play_without_a_room(port)
     third = len(moves) // 3

@@ -14,6 +14,7 @@ import pytest
 from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.readme import blocks
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 from tests.system.processes.support.example_runner import Terminals
 
@@ -77,6 +78,7 @@ def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(termin
     assert game.expect(0, r"Imported: (\[.*?\])")[1] == "[]"
 
 
+@pytest.mark.long
 def test_tic_tac_toe_continues_when_the_host_is_killed(terminals, observer):
     game, names = terminals(EXAMPLES / "tic_tac_toe.py"), ["Ada", "Ben", "Cyn"]
     code = game.gather(*names)
@@ -98,6 +100,7 @@ def test_tic_tac_toe_continues_when_the_host_is_killed(terminals, observer):
         assert game.running[number].wait(DEADLINE_S) == 0
 
 
+@pytest.mark.long
 def test_the_quiz_keeps_its_points_and_its_timer_when_the_host_is_killed(terminals, observer):
     """A question lasts an hour here, so the remaining time can only rise if the timer restarts."""
     source = (EXAMPLES / "quiz.py").read_text(encoding="utf-8")
@@ -194,6 +197,7 @@ def test_the_porting_guide_quotes_the_example():
         assert block in source
 
 
+@pytest.mark.long
 def test_the_card_game_finishes_and_has_a_rematch_after_its_host_is_killed(
     terminals, observer, require, monkeypatch
 ):
@@ -275,6 +279,7 @@ def shared_state(game, numbers):
     return state
 
 
+@pytest.mark.long
 def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(terminals, observer, monkeypatch):
     game, code = terminals(TALLY), []
     for number, name in enumerate(["Ada", "Ben", "Cyn"]):
@@ -292,17 +297,14 @@ def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(termi
     assert shared_state(game, survivors).startswith(before[:-1])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("release", "late_join"),
     [
-        pytest.param(
-            "b3402e4a",
-            "Refused: .*older failover library than this room. You must update.",
-            marks=pytest.mark.long,
-        ),
-        pytest.param("454c94c2", "Room code", marks=pytest.mark.long),
+        ("b3402e4a", "Refused: .*older failover library than this room. You must update."),
+        ("454c94c2", "Room code"),
         ("a41e69a5", "Room code"),
-        pytest.param("3dde5ab4", "Room code", marks=pytest.mark.long),
+        ("3dde5ab4", "Room code"),
     ],
     ids=["0.2.0", "0.3.0", "0.4.0", "0.5.0"],
 )
@@ -333,7 +335,7 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
 
 
-@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", "a41e69a5", "3dde5ab4"])
+@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", *long("a41e69a5"), "e036e98b"])
 def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals, start_old, release):
     readme = subprocess.check_output(["git", "show", f"{release}:README.md"], cwd=ROOT, encoding="utf-8")
     samples = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
@@ -355,6 +357,7 @@ def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals,
     assert find_secret(game, 4).endswith(": Ada, Ben, Ada, Ben, Cyn")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("release", ["a41e69a5"])
 @pytest.mark.parametrize("is_host_released", [False, True])
 def test_a_player_returns_to_a_game_in_which_only_a_late_joiner_is_left(terminals, start_old, is_host_released):

@@ -44,6 +44,7 @@ def test_the_example_counts_and_resumes_where_it_stopped(tmp_path, script):
         assert numbers == [str(number) for number in range(first, first + 10)]
 
 
+@pytest.mark.long
 def test_three_counters_survive_their_host_which_then_rejoins(tmp_path, script, observer):
     rounds(script, 100_000)
     with closing(Terminals(script)) as programs:

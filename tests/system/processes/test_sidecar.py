@@ -192,6 +192,7 @@ def test_a_browser_page_without_the_token_reads_nothing(start):
         assert page.recv(100).startswith(b"HTTP/1.1 401")
 
 
+@pytest.mark.long
 def test_the_survivor_continues_alone_and_a_restarted_player_rejoins_it(start, tmp_path, observer):
     storage = ("--storage", str(tmp_path / "ben.db"), "--name", "ben")
     ada = start("--create", "--name", "ada").play()
@@ -210,6 +211,7 @@ def test_the_survivor_continues_alone_and_a_restarted_player_rejoins_it(start, t
     ada.hear(lambda message: message["type"] == "command" and message["body"] == "together again")
 
 
+@pytest.mark.long
 def test_both_games_of_a_split_are_notified_and_one_can_rejoin_the_other(start, tmp_path, observer):
     def run(name, *options):
         running = start("--storage", str(tmp_path / f"{name}.db"), "--name", name, *options)

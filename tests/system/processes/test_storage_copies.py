@@ -9,6 +9,7 @@ import pytest
 
 from failover.storage.file_location import STABLE_INODE_FILE_SYSTEMS, file_system_name
 from failover.storage.machine_id import machine_id
+from tests.support.tiers import long
 from tests.system.processes.conftest import WORKER
 from tests.system.processes.support.cluster_checks import check_exactly_once, events_of, wait_for_event
 from tests.system.support.children import Child
@@ -69,7 +70,7 @@ def knows_copies(tmp_path, require):
     require(file_system_name(tmp_path) in STABLE_INODE_FILE_SYSTEMS, "this file system has no stable inodes")
 
 
-@pytest.mark.parametrize("with_log", [False, True])
+@pytest.mark.parametrize("with_log", [True, *long(False)])
 def test_a_copy_of_a_running_members_file_is_refused(open_cluster, tmp_path, knows_copies, with_log):
     cluster = open_cluster(2)
     original = storage_of(cluster, cluster.others[0])

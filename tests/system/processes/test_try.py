@@ -162,6 +162,7 @@ def test_single_keys_work_in_a_terminal_with_an_asyncio_game(start):
         os.close(terminal)
 
 
+@pytest.mark.long
 def test_any_player_can_be_the_first_to_open_the_room_from_a_menu(start):
     game = start(
         f"input('Play? ')\n{GAME.replace('room.ready()', 'print(room.players)')}", "game.py", has_menu=True
@@ -218,11 +219,13 @@ def test_a_game_with_guests_leaves_a_seat_for_a_phone_and_waits_for_it(start):
     game.expect("Ada has seat 0 of 2", "Ben has seat 1 of 2")
 
 
+@pytest.mark.long
 def test_a_script_does_not_wait_for_a_phone(start):
     game = start(WITH_GUESTS, "game.py", stdin=subprocess.DEVNULL)
     game.expect("Ada has seat 0 of 2", "Ben has seat 1 of 2")
 
 
+@pytest.mark.long
 def test_an_explicit_number_of_players_may_fill_the_seats_of_a_game_with_guests(start):
     game = start(WITH_GUESTS, "--players", "3", "game.py")
     game.expect("Cyn has seat 2 of 3")

@@ -67,6 +67,7 @@ def clocks(window: ExampleWindow) -> list[str]:
     return [label.text for label in window.labels(r"\d+:\d\d")]
 
 
+@pytest.mark.long
 def test_chess_survives_a_killed_host_and_is_adjourned_during_a_rematch(open_window, observer, require):
     require(importlib.util.find_spec("chess") is not None, "needs python-chess")
     chess = EXAMPLES / "chess"

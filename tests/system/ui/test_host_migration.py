@@ -129,6 +129,7 @@ def test_suspended_host_is_replaced_and_rejoins_when_resumed(screen: Screen) -> 
     play_on(windows)
 
 
+@pytest.mark.long
 def test_host_with_a_blocked_ui_thread_remains_the_host(screen: Screen) -> None:
     windows = game_of(screen, "Björn", options=("--dev",))
     host = host_of(windows)
@@ -228,6 +229,7 @@ def test_two_players_and_a_witness_survive_a_power_cut(screen: Screen) -> None:
             end_turn(other, [other])
 
 
+@pytest.mark.long
 def test_headless_player_reports_its_state_digest(screen: Screen) -> None:
     ada = hosted(screen, players=2)
     command = [sys.executable, "-m", "demo_game", "join", ada.table["ticket"], "--headless", "--name", "Bo"]
@@ -237,6 +239,7 @@ def test_headless_player_reports_its_state_digest(screen: Screen) -> None:
         play_until_digests_match([ada], headless=1)
 
 
+@pytest.mark.long
 def test_one_of_two_players_plays_on_after_a_crash_but_is_asked_after_a_power_cut(screen: Screen) -> None:
     windows = [hosted(screen, players=2)]
     windows.append(joined_by_code(screen, "Björn", windows))

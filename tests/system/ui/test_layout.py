@@ -16,7 +16,7 @@ from tests.unit.demo_game.support.scenes import NAMES
 
 pytestmark = pytest.mark.xdist_group("pages")  # one process, so that each size is drawn only once
 
-SIZES = ("960x540", "1280x720", *long("1920x800", "1920x1080", "1400x1050"))
+SIZES = ("960x540", *long("1280x720", "1920x800", "1920x1080", "1400x1050"))
 SLACK = 1.5
 """Tolerance for overflow and overlap, in page units."""
 
@@ -109,6 +109,7 @@ def test_click_targets_are_on_the_page_and_large_enough(screens, size: str) -> N
             assert wide >= 24 and high >= 22, f"{where} is hard to hit"
 
 
+@pytest.mark.long
 def test_gallery_saves_screenshots_at_both_sizes(display: Display, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "tests.tools.gallery", str(tmp_path), "menu"]
     done = subprocess.run(

@@ -29,6 +29,7 @@ def has_noted_a_game(window: Window) -> bool:
     )
 
 
+@pytest.mark.long
 def test_same_command_rejoins_the_game_after_a_mistyped_code_and_a_crash(screen: Screen) -> None:
     ada = hosted(screen, players=3)
     bjorn = joined_by_code(screen, "Björn", [ada])

@@ -60,7 +60,7 @@ def windows(display: Display) -> list[str]:
     return [line for line in display.run("wmctrl", "-l").splitlines() if "Hexhold" in line]
 
 
-@pytest.mark.usefixtures("blank_windows")
+@pytest.mark.long
 def test_showcase_survives_a_kill_and_saves_measurements_and_screenshots(
     display: Display, tmp_path: Path, observer
 ) -> None:

@@ -125,6 +125,7 @@ def game(screen, require, monkeypatch, tmp_path):
         yield Party({first_port: first, second_port: second}, phones)
 
 
+@pytest.mark.long
 def test_players_with_dark_phones_answer_and_vote_in_every_round_despite_a_closed_tab_and_a_crash(game, tmp_path):
     first, second = game.windows.values()
     for name, window in zip(PLAYERS, (first, first, second, second), strict=True):

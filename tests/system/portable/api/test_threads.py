@@ -11,6 +11,7 @@ import trio
 import failover
 from tests.support.instrumentation import RELAXED
 from tests.support.tally import member, new_replica
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, until, wait_for
 from tests.support.world import Ledger
 
@@ -159,7 +160,7 @@ def test_opening_and_closing_need_not_block():
     assert isinstance(opened.exception(0), failover.Closed)
 
 
-@pytest.mark.parametrize("can_reopen", [True, False])
+@pytest.mark.parametrize("can_reopen", [True, *long(False)])
 def test_a_member_that_was_given_a_factory_rejoins_by_itself(can_reopen, tmp_path):
     reopening, may_reopen, machines, events = threading.Event(), threading.Event(), [], []
 

@@ -143,6 +143,7 @@ async def test_removing_one_witness_sets_its_storage_aside_and_leaves_the_others
         await until(lambda: has_witness(ada))
 
 
+@pytest.mark.long
 async def test_a_witness_that_was_removed_while_offline_joins_again_with_a_new_ticket(games, tmp_path):
     ada = await games.found()
     async with serving(tmp_path, await ada.invite()) as it:

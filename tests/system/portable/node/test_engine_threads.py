@@ -22,6 +22,7 @@ from failover.raft.core import Core
 from failover.raft.effects import Write
 from tests.support.instrumentation import RELAXED
 from tests.support.tally import Tally
+from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 
 SETTINGS = replace(RELAXED, request_timeout_s=DEADLINE_S, serve_hang_s=DEADLINE_S, exit_notice=False)
@@ -139,7 +140,7 @@ def test_random_interleavings_apply_each_request_once(monitor, stack, monkeypatc
 
 
 @pytest.mark.parametrize(
-    "net", [SETTINGS.net, failover.NetSettings.emulating("hotspot")], ids=["real", "emulated"]
+    "net", [SETTINGS.net, *long(failover.NetSettings.emulating("hotspot"))], ids=["real", "emulated"]
 )
 def test_members_that_block_for_longer_than_a_promise_keep_their_host(stack, net):
     class Blocking(Tally):

@@ -113,6 +113,7 @@ async def test_a_member_with_a_full_disk_grants_no_votes_and_the_others_continue
         await until(lambda: other.state == host.state == tuple("012345"))
 
 
+@pytest.mark.long
 async def test_a_host_with_a_full_disk_steps_down_or_waits_for_space_if_it_is_alone() -> None:
     disk = FillingDisk()
     async with member(found=True, storage=disk) as host:
