@@ -43,6 +43,7 @@ async def test_closed_visitors_are_evicted_for_new_ones_and_the_ticket_stays_val
     assert await late.member.request(b"hello") == b"12"
 
 
+@pytest.mark.long
 async def test_brief_visitors_are_evicted_promptly_and_never_become_voters(world):
     host = await world.open(found=True)
     ticket = await host.member.invite(uses=64)
@@ -169,6 +170,7 @@ async def test_an_evicted_member_returns_and_no_request_is_applied_twice(world, 
     assert not host.events(failover.MemberLeft)
 
 
+@pytest.mark.long
 async def test_an_evicted_member_can_return_to_a_host_that_it_never_met(world):
     founder, _, storage = await one_made_room(world, MEMBERS_MAX)
     host = await world.open(ticket=await founder.member.invite())

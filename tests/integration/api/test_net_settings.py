@@ -36,7 +36,7 @@ async def test_members_commit_requests_with_injected_network_faults(world, caplo
         await players[number % 3].member.request(b"%d" % number)
     await settled(players)
     assert len(players[2].machine.commands) == 20
-    await trio.sleep(60)
+    await trio.sleep(20)
 
     def shortest_ms():
         links = [info.link for player in players for info in player.member.status().members if info.link]

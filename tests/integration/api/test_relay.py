@@ -254,6 +254,7 @@ async def test_a_member_warns_if_another_game_has_taken_its_slot_during_an_outag
     assert caplog.text.count("another game has its slot") == 1
 
 
+@pytest.mark.long
 async def test_a_large_state_passes_the_relays_rate_limit_without_a_host_migration(world, monkeypatch):
     monkeypatch.setattr("tests.support.world.DELAY_S", 0.01)
     relay = Relay(world)

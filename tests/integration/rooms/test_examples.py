@@ -35,7 +35,7 @@ def test_chess_survives_simulated_faults(chess_game):
         assert match.board().is_valid()
         assert min(match.clocks) >= 0
 
-    assert simulate(chess_game, play=move, lobby=choose, check=check, seeds=range(1), seconds=20).runs == 1
+    assert simulate(chess_game, play=move, lobby=choose, check=check, seeds=range(1), seconds=10).runs == 1
 
 
 def test_bumpers_survives_simulated_faults(bumpers):

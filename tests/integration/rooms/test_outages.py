@@ -339,7 +339,7 @@ async def test_losing_the_wifi_again_while_returning_does_not_close_the_room(par
         range(0, 12, 2),
         [Impatient, SlowLooping],
         [False, True],
-        in_ci=[(0, Impatient, True), (4, SlowLooping, False), (8, SlowLooping, True)],
+        in_ci=[(0, Impatient, True), (4, SlowLooping, False)],
     ),
 )
 @pytest.mark.usefixtures("short_log")

@@ -11,6 +11,7 @@ from failover.net import message_log
 from failover.raft.messages import AppendEntries
 from failover.rooms import EventsMissed, Game, HostMigrated, Paused, PlayerChanged, move, tick
 from tests.integration.rooms.support.links import limit_download, limit_upload
+from tests.support.tiers import long
 
 PAIR = ("Ada", "Ben")
 DISRUPTIONS = (HostMigrated, Paused, PlayerChanged)
@@ -135,7 +136,9 @@ async def test_a_player_with_a_slow_download_skips_ahead_is_told_and_misses_noth
     assert ada.seen(EventsMissed, *DISRUPTIONS) == ben.seen(EventsMissed, *DISRUPTIONS) == []
 
 
-@pytest.mark.parametrize("options", [{"map_size": 200_000}, {"events": 90, "size": 20_000}], ids=["map", "events"])
+@pytest.mark.parametrize(
+    "options", [*long({"map_size": 200_000}), {"events": 90, "size": 20_000}], ids=["map", "events"]
+)
 async def test_a_player_does_not_skip_if_that_takes_longer_or_loses_events(party, options):
     *_, cyn = await start(party, loop(**options))
     before = snapshots_received(cyn)

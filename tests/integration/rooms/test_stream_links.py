@@ -182,6 +182,7 @@ async def test_a_player_whose_rules_do_not_stream_gets_every_live_value_and_tick
     assert screen.states_per_s >= 59
 
 
+@pytest.mark.long
 async def test_eight_players_send_few_more_datagrams_than_with_a_plain_server(party):
     laptops = await start(await party.lobby(noise(), "ABCDEFGH"))
     await steer(laptops, 20)

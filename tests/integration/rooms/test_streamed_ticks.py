@@ -67,7 +67,9 @@ async def until_unlogged(laptop, counts):
         await trio.sleep(0.005)
 
 
-@pytest.mark.parametrize(("game", "entries_per_s"), [(Streamed, 3.3), (Noisy, 5)])
+@pytest.mark.parametrize(
+    ("game", "entries_per_s"), [pytest.param(Streamed, 3.3, marks=pytest.mark.long), (Noisy, 5)]
+)
 async def test_every_tick_is_shown_and_only_a_few_are_logged(party, game, entries_per_s):
     _, ben, _ = await party.match(game)
     await trio.sleep(1)

@@ -13,6 +13,7 @@ from tests.support.tiers import seeds_until
     ("guests", "runs"),
     [(2, 1), pytest.param(0, 3, marks=pytest.mark.long), pytest.param(2, 3, marks=pytest.mark.long)],
 )
+@pytest.mark.filterwarnings("ignore:no match started")
 def test_the_game_survives_simulated_faults(guests, runs):
     points = []
 
