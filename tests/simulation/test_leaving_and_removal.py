@@ -15,6 +15,7 @@ from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import Computer, Process
 from failover.testing.simulation.simulated_network import Link
 from tests.simulation.support.scenarios import ask, cut_off, host_of, log_of, play, quiet
+from tests.support.tiers import long
 
 
 def leaving_of_two(world: SimulatedCluster) -> tuple[Computer, Computer]:
@@ -58,7 +59,7 @@ def test_a_leaving_member_stops_even_if_its_removal_notice_is_lost():
         assert ben.is_gone
 
 
-@pytest.mark.parametrize("moment", ["before", "while its vote goes"])
+@pytest.mark.parametrize("moment", [*long("before"), "while its vote goes"])
 def test_a_member_removed_while_unreachable_learns_of_it_when_it_reconnects(moment):
     with SimulatedCluster(f"removed {moment}", quiet()) as world:
         ada, ben, dan = play(world, 3)

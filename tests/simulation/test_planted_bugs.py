@@ -30,7 +30,7 @@ def test_a_planted_bug_that_adopts_an_uncommitted_move_is_found_as_a_repeated_mo
     uncommitted_state_is_adopted(monkeypatch)
     kinds = frozenset({FaultKind.CRASH_HOST, FaultKind.RESTART})
     faults = Faults(every_s=0.2, kinds=kinds, link=Link(delay_s=(0.02, 0.04), loss=0.25), sqlite_fraction=0.0)
-    for seed in range(40):
+    for seed in (*range(4, 40), *range(4)):  # the search starts at a seed that exposes the bug
         try:
             StreamTrial(seed, faults, seconds=10, members=3, events="rare events", move_probability=1.0).run()
         except Violation as violation:

@@ -25,7 +25,15 @@ SEEDS = {
     "streams": tuple(range(5)),
     "survivor": (*range(12), 10250),  # in 10250, the leader compacts faster than a learner installs a snapshot
 }
-"""The seeds that CI runs. No test depends on which events they contain."""
+"""The seeds that each have a test of their own. No test depends on which events they contain."""
+SEEDS_IN_CI = {
+    "core": SEEDS["core"],
+    "stack": (1, 4, 10, 27),
+    "forks": (1, 2, 3),
+    "evenings": (7, 7061),
+    "streams": (0, 1),
+    "survivor": (0, 1, 2),
+}
 BATCH_SIZE = {"core": 300, "stack": 80, "survivor": 100, "forks": 100, "evenings": 200, "streams": 200}
 """The number of consecutive seeds in the long tier, which is enough for every kind of event to occur."""
 BATCH_SECONDS = {"streams": 6.0}
@@ -57,7 +65,10 @@ def run(level: str, seed: int, seconds: float | None = None) -> TrialResult:
         raise AssertionError(f"{error}\nreplay: {replay}") from error
 
 
-@pytest.mark.parametrize(("level", "seed"), [case(level, seed) for level in LEVELS for seed in SEEDS[level]])
+@pytest.mark.parametrize(
+    ("level", "seed"),
+    [case(level, seed, is_long=seed not in SEEDS_IN_CI[level]) for level in LEVELS for seed in SEEDS[level]],
+)
 def test_invariants_hold_under_faults_and_a_healthy_quorum_recovers_afterward(level, seed):
     run(level, seed)
 
@@ -84,9 +95,9 @@ def test_the_median_election_takes_under_a_second_and_none_takes_fifteen():
     ("level", "seeds"),
     [
         case("core", (4, 9, 10)),
-        case("forks", (1,)),
+        case("forks", (1,), is_long=True),
         case("evenings", (7,)),
-        case("streams", (1,)),
+        case("streams", (1,), is_long=True),
         case("stack", (27,)),  # has storage files
         *(case("stack", (seed,), is_long=True) for seed in (3, 5, 11, 16, 20)),
     ],

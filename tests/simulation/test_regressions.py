@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from failover.settings import Settings
 from failover.testing.linearizability.check import check_linearizable
 from failover.testing.linearizability.models import AppendOnlyList
@@ -33,6 +35,7 @@ def test_a_joiner_removed_before_it_receives_the_state_is_not_admitted():
         assert "removed before it received the state" in str(eve.last_error)
 
 
+@pytest.mark.long
 def test_rekeying_channels_does_not_cause_a_host_migration():
     """Channel keys are renewed every two minutes, and no channel lasts longer than three."""
     game = ExampleGame(Workload(every_s=2.0))

@@ -3,10 +3,13 @@
 import pytest
 
 from failover.testing import simulate
+from tests.support.tiers import long, seeds_until
 from tests.system.processes.programs.engines import meadow, sheep
 
 
-def test_sprites_keep_their_groups_through_faults():
+@pytest.mark.parametrize("runs", [1, *long(2)])
+@pytest.mark.filterwarnings("ignore:no match started")
+def test_sprites_keep_their_groups_through_faults(runs):
     eaten = []
 
     def check(world):
@@ -14,7 +17,8 @@ def test_sprites_keep_their_groups_through_faults():
         assert eaten[-1] + len(world.clover) == 15
         assert set(world.everything) == {*world.flock, *world.clover}
 
-    simulate(sheep.Rules, check=check, seeds=range(2), seconds=20)
+    for seed in seeds_until(lambda: any(eaten), range(2), at_least=runs):
+        simulate(sheep.Rules, check=check, seeds=[seed], seconds=20)
     assert max(eaten) > 0
 
 

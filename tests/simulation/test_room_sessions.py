@@ -1,6 +1,7 @@
 """`simulate` runs real sessions and phones, and finds the bugs that are planted in them."""
 
 import itertools
+from collections import Counter
 from dataclasses import replace
 
 import pytest
@@ -13,26 +14,47 @@ from failover.rooms.session.session import Session, SessionState
 from failover.testing import FaultKind, Faults, Violation, simulate
 from failover.testing.simulation.simulated_network import Link
 from tests.simulation.support.taps import StreamedTaps, Taps
-from tests.support.tiers import long
+from tests.support.tiers import long, long_after, seeds_until
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
-MORE_SEEDS = [range(start, start + 25) for start in range(100, 300, 25)]
+BATCHES = [range(3), *(range(start, start + 25) for start in range(100, 300, 25))]
 PARTITIONS = Faults(every_s=4.0, kinds=frozenset({FaultKind.PARTITION, FaultKind.HEAL}))
 SLOW_LINKS = Faults(kinds=frozenset({FaultKind.SLOW_LINK, FaultKind.HEAL}))
 SLOW_DISKS = Faults(kinds=frozenset({FaultKind.SLOW_DISK}), link=Link(delay_s=(0.02, 0.06)))
 QUITS = Faults(kinds=frozenset({FaultKind.CLOSE, FaultKind.RESTART}))
 
 
-@pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
-def test_guests_lose_and_repeat_no_move(seeds):
-    counts = simulate(Taps, guests=2, seeds=seeds).counts
-    for event in ("guest's move confirmed", "phone went dark", "room resumed"):
-        assert counts[event] > 0, event
+each_batch = pytest.mark.parametrize(
+    ("seeds", "runs"),
+    [(range(10), 1), *(pytest.param(seeds, len(seeds), marks=pytest.mark.long) for seeds in BATCHES)],
+    ids=str,
+)
+"""CI stops as soon as its runs have covered the test's subject, and the long tier runs whole batches."""
 
 
-@pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
-def test_players_who_continue_alone_lose_no_move_without_consent(seeds):
-    assert simulate(Taps, guests=2, splits=True, seeds=seeds).counts["Rejoined"] > 0
+def check_taps(events, seeds, runs, **options):
+    """Simulate at least `runs` seeds with two phones, and check that a match and each of `events` occurred."""
+    counts = Counter()
+
+    def missing():
+        return [each for each in ("matches", *events) if not counts[each]]
+
+    for seed in seeds_until(lambda: not missing(), seeds, at_least=runs):
+        report = simulate(Taps, guests=2, seeds=[seed], **options)
+        counts.update(report.counts, matches=report.matches)
+    assert missing() == []
+
+
+@each_batch
+@pytest.mark.filterwarnings("ignore:no match started")
+def test_guests_lose_and_repeat_no_move(seeds, runs):
+    check_taps(["guest's move confirmed", "phone went dark", "room resumed"], seeds, runs)
+
+
+@each_batch
+@pytest.mark.filterwarnings("ignore:no match started")
+def test_players_who_continue_alone_lose_no_move_without_consent(seeds, runs):
+    check_taps(["Rejoined"], seeds, runs, splits=True)
 
 
 def test_a_guests_retry_that_shares_its_log_entry_with_streamed_ticks_is_no_violation():
@@ -69,13 +91,13 @@ def simulate_outages(seed):
     return max(0, report.counts["GenerationBegan"] - sum("calls continue_alone" in line for line in lines))
 
 
-@pytest.mark.parametrize("seeds", [range(3), *long(*MORE_SEEDS)], ids=str)
+@pytest.mark.parametrize("seeds", long_after(1, BATCHES), ids=str)
 @pytest.mark.filterwarnings("ignore:no match started")
 def test_computers_that_continue_by_themselves_lose_and_repeat_no_move(seeds):
     assert sum(map(simulate_outages, seeds)) > 0
 
 
-@pytest.mark.parametrize("splits", [False, True])
+@pytest.mark.parametrize("splits", [*long(False), True])
 def test_a_seed_replays_exactly_and_leaves_nothing_behind(splits, rooms_folder, capsys, caplog):
     first, second = [], []
     for lines in (first, second):
@@ -134,8 +156,9 @@ def test_a_planted_bug_that_deletes_a_saved_room_is_found(monkeypatch):
 def test_a_planted_bug_that_gives_up_moves_unasked_is_found(monkeypatch):
     monkeypatch.setattr(RoomMachine, "was_move", lambda machine: False)
     monkeypatch.setattr(RoomMachine, "is_move", lambda machine, command, sender: False)
+    seeds = [*range(6, 50), *range(6)]  # the search starts at a seed that exposes the bug
     with pytest.raises(Violation, match="confirmed moves were lost"):
-        simulate(Taps, members=2, splits=True, faults=PARTITIONS, seeds=range(50))
+        simulate(Taps, members=2, splits=True, faults=PARTITIONS, seeds=seeds)
 
 
 class Unsendable(Taps):

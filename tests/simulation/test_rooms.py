@@ -32,6 +32,7 @@ from failover.rooms.rules.context import CallContext
 from failover.testing import Violation, simulate
 from failover.testing.simulation.rooms.ledger import AuditedMachine
 from tests.support.paths import ROOT
+from tests.support.tiers import long
 from tests.unit.rooms.support.games import Diary
 
 EXAMPLES = ROOT / "docs" / "examples"
@@ -266,6 +267,7 @@ def _was_answered(reply):
 MORE_SEEDS = [range(n, n + 12) for n in range(4, 100, 12)]
 LONG_CASES = [
     (tic_tac_toe, range(4)),
+    (quiz, range(4)),
     *itertools.product([eights, quiz, tic_tac_toe], MORE_SEEDS),
     *((chaos, range(n, n + 11)) for n in range(2, 200, 11)),
 ]
@@ -274,7 +276,7 @@ LONG_CASES = [
 @pytest.mark.parametrize(
     ("prepare", "seeds"),
     [
-        *itertools.product([eights, quiz], [range(4)]),
+        (eights, range(4)),
         (chaos, range(2)),
         (quiz, range(15, 16)),  # a member previews an entry that is never committed
         *(pytest.param(*case, marks=pytest.mark.long) for case in LONG_CASES),
@@ -352,7 +354,7 @@ class Gossip(Game[list[int]]):
 
 @pytest.mark.parametrize(
     "seeds",
-    [range(3, 5), *(pytest.param(range(n, n + 20), marks=pytest.mark.long) for n in range(5, 200, 20))],
+    [range(3, 4), *long(range(3, 5), *(range(n, n + 20) for n in range(5, 200, 20)))],
     ids=str,
 )
 def test_each_player_gets_each_of_their_events_once_and_in_order(seeds):

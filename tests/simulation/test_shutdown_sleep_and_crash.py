@@ -9,6 +9,7 @@ import pytest
 from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.simulated_network import Link
 from tests.simulation.support.scenarios import ask, host_of, play, quiet
+from tests.support.tiers import long
 
 
 def link(round_trip_s):
@@ -124,7 +125,7 @@ def test_distant_members_become_voters_and_keep_a_quorum_as_they_close_one_by_on
         assert not world.happened["QuorumLost"] and not world.happened["stopped: lease lost"]
 
 
-@pytest.mark.parametrize("round_trip_s", [0.03, 0.4])
+@pytest.mark.parametrize("round_trip_s", [*long(0.03), 0.4])
 def test_the_host_keeps_its_quorum_whenever_a_new_member_closes(round_trip_s):
     for stay in range(12):
         with SimulatedCluster("wrong table", quiet(), link=link(round_trip_s)) as world:

@@ -11,7 +11,7 @@ from tests.simulation.__main__ import main
 from tests.simulation.support.spurious_migrations import Conditions, count_migrations
 
 CLUSTERS = [*((profile, 4) for profile in PROFILES), ("office", 2), ("office", 10)]
-IN_CI = {("crowded", 4, 1), ("office", 2, 1)}
+IN_CI = {("office", 2, 1)}
 RUNS = [(*cluster, minutes) for cluster in CLUSTERS for minutes in (1, 20)]
 
 
@@ -40,6 +40,7 @@ def test_an_unresponsive_host_is_replaced_in_about_a_second(profile, limit_s):
     assert all(0.5 < took_s < limit_s for took_s in failovers_s), failovers_s
 
 
+@pytest.mark.long
 def test_the_host_is_kept_when_a_tenth_of_all_round_trips_fail():
     outcome = count_migrations(Conditions(delay_s=0.02, jitter_s=0.02, loss=0.05), 0, 60.0)
     assert outcome.events == []

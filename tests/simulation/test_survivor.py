@@ -12,6 +12,7 @@ from failover.testing.simulation.cluster import SimulatedCluster
 from failover.testing.simulation.computer import core_of
 from failover.testing.simulation.simulated_network import Link
 from tests.simulation.support.scenarios import ask, cut_off, host_of, log_of, play, quiet
+from tests.support.tiers import grid, long_except
 
 SURVIVING = replace(quiet(), settings=Settings(survivor_continues=True))
 ALARMS = ("QuorumLost", "GenerationBegan", "GenerationMet", "Rejoined")
@@ -62,7 +63,7 @@ def test_two_players_crash_in_turn_and_return_without_a_pause():
         assert not alarms(world)
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", long_except([1, 2, 5], range(6)))
 def test_players_crash_down_to_one_and_get_their_votes_back(seed):
     rng = random.Random(seed)
     with SimulatedCluster(seed, SURVIVING) as world:
@@ -82,8 +83,10 @@ def test_players_crash_down_to_one_and_get_their_votes_back(seed):
         assert not alarms(world)
 
 
-@pytest.mark.parametrize("fault", ["cut", "freeze", "power"])
-@pytest.mark.parametrize("is_host", [True, False])
+@pytest.mark.parametrize(
+    ("is_host", "fault"),
+    grid([True, False], ["cut", "freeze", "power"], in_ci=[(True, "cut"), (False, "freeze"), (True, "power")]),
+)
 def test_silence_never_lets_one_of_two_continue(fault, is_host):
     with SimulatedCluster(2, SURVIVING) as world:
         players = play(world, 2)

@@ -18,9 +18,7 @@ BETWEEN_LOSSES_S = 5.0
 """The manual promises a countdown from about four seconds after the loss of a third computer."""
 BETWEEN_RETURNS_S = 3.0
 IN_CI = (
-    "guess-idle-Cyn,Ada-Cyn,Ada",
     "guess-moving-Cyn,Ben,Ada-Ben,Cyn,Ada",
-    "bumpers-idle-Cyn,Ada-Ada,Cyn",
     "bumpers-moving-Ada,Cyn-Cyn,Ada",  # both hosts are cut off with an uncommitted checkpoint
 )
 

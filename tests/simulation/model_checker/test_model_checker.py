@@ -27,9 +27,8 @@ NEAR = (
     "membership_counts_when_committed",
     "witness_hosts",
     "proof_is_inherited",
-    "partner_is_named_after_the_decision",
     "survivor_ignores_a_change_in_progress",
-    *long("proof_outlives_a_restart", "survivor_ignores_a_third_voter"),
+    *long("partner_is_named_after_the_decision", "proof_outlives_a_restart", "survivor_ignores_a_third_voter"),
 )
 
 

@@ -175,13 +175,13 @@ PAIR = {
 }
 HUNG_DISKS = Faults(kinds=frozenset({FaultKind.HANG_DISK}), sqlite_fraction=0.0)
 STACK_BUGS = (
-    Bug(uncommitted_state_is_adopted, STREAMS),
+    Bug(uncommitted_state_is_adopted, STREAMS, 1),
     Bug(ticks_never_wait_for_the_log, STREAMS, 0, {"faults": HUNG_DISKS}),
     Bug(side_without_a_quorum_gives_up, FORKS),
-    Bug(unapplied_moves_do_not_count, FORKS, 21),
+    Bug(unapplied_moves_do_not_count, FORKS, 22),
     Bug(silence_counts_as_an_exit, STACK, 0, PAIR),
     Bug(clock_is_read_before_the_socket, STACK, 2),
-    Bug(read_numbers_restart_at_one, STACK, 15),
+    Bug(read_numbers_restart_at_one, STACK, 21),
     Bug(witness_hosts, STACK, 0, {"members": 2, "witness": True}),
     Bug(votes_while_promised, STACK, 2, {"members": 3, "faults": PAUSES}),
     Bug(restart_forgets_promises, STACK, 0, {"members": 3, "faults": ALL_CRASH}),
@@ -193,5 +193,5 @@ STACK_BUGS = (
     Bug(keys_are_forgotten, STACK, 1),
     Bug(snapshot_is_restored_one_too_early, STACK, 1),
     Bug(end_of_tenure_is_not_told, STACK, 1),
-    Bug(host_does_not_check_its_lease, STACK, 19, {"members": 3, "faults": PAUSES}),
+    Bug(host_does_not_check_its_lease, STACK, 22, {"members": 3, "faults": PAUSES}),
 )
