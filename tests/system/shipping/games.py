@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 import subprocess
+import threading
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -17,7 +18,6 @@ import psutil
 from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.shipping import godot4
-from tests.system.support.program import Program
 
 NODE_TOOLS = ROOT / "build" / "node"
 ENGINES = ("node", "unity", "godot")
@@ -152,15 +152,34 @@ class Engines:
         assert "SCRIPT ERROR" not in output and "Failover:" not in output, output
 
 
-class Game(Program):
-    """A running counter game, observed through its output."""
+class Game:
+    """A running counter game, observed through its output.
+
+    This is not a `Program`, because the sidecar inherits the output, and Python under Wine rejects a Linux file.
+    """
 
     def __init__(self, command: tuple, home: Path, name: str, *arguments: str, **variables: str) -> None:
-        environment = environment_without_python(home) | variables
-        super().__init__(*command, name, *arguments, cwd=home, env=environment, stdin=subprocess.DEVNULL)
+        self.name, self.lines = name, []
+        self.process = subprocess.Popen(
+            [*command, name, *arguments],
+            cwd=home,
+            env=environment_without_python(home) | variables,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            encoding="utf-8",
+            errors="replace",
+        )
+        self._reader = threading.Thread(target=self._read)
+        self._reader.start()
+
+    def _read(self) -> None:
+        with self.process.stdout:
+            for line in self.process.stdout:
+                self.lines.append(line.strip())
 
     def found(self, pattern: str, since: int = 0) -> list[re.Match[str]]:
-        return [match for line in self.lines[since:] if (match := re.fullmatch(pattern, line.strip()))]
+        return [match for line in self.lines[since:] if (match := re.fullmatch(pattern, line))]
 
     def wait_for(self, pattern: str, since: int = 0, count: int = 1) -> re.Match[str]:
         """Wait until `count` lines from line `since` on match `pattern`, and return the last of them."""
@@ -172,11 +191,12 @@ class Game(Program):
 
     def kill(self) -> None:
         """Kill the game and its sidecar at once, so that the sidecar cannot hand over. The watchdog survives."""
-        if self.poll() is None:
-            for process in psutil.Process(self.pid).children():
+        if self.process.poll() is None:
+            for process in [*psutil.Process(self.process.pid).children(), self.process]:
                 with suppress(ProcessLookupError):
                     os.kill(process.pid, signal.SIGKILL)
-        super().kill()
+        self.process.wait()
+        self._reader.join()
 
 
 @contextmanager
