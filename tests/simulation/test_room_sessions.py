@@ -127,7 +127,8 @@ def test_a_planted_bug_that_repeats_a_guests_move_is_found(game, is_forgotten, m
 
     monkeypatch.setattr(guests, "run_once", run_again)
     with pytest.raises(Violation, match=r"(?s)of phone \d changed the room twice.*guests=4"):
-        simulate(game, guests=4, faults=SLOW_LINKS, seeds=range(20))
+        # An earlier call arrives late in only about one run in twenty.
+        simulate(game, guests=4, faults=SLOW_LINKS, seeds=range(55, 255))
 
 
 @pytest.mark.parametrize("game", [Taps, *long(StreamedTaps)])
