@@ -126,6 +126,7 @@ def test_expected_faults_that_never_occurred_are_reported():
     assert tally.missing() == ["core: crashed"]
 
 
+@pytest.mark.long
 def test_seeds_can_run_in_several_processes(command, tmp_path):
     path = tmp_path / "sums.json"
     assert command("--seeds", "4", "--level", "core", "--jobs", "2", "--seconds", "1", "--json", str(path)) == 0

@@ -39,6 +39,7 @@ class Metronome:
 
 
 @pytest.mark.parametrize("name", ["lossy 1", *long("lossy 2")])
+@pytest.mark.long
 def test_a_commit_takes_little_more_than_a_round_trip_with_two_percent_loss(name):
     metronome = Metronome()
     program = Program(machine=ItemList, serve=metronome.serve, play=None, settings=Settings.internet())

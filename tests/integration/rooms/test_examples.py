@@ -21,6 +21,7 @@ def bumpers():
     return load_rules("bumpers")
 
 
+@pytest.mark.long
 def test_chess_survives_simulated_faults(chess_game):
     def choose(room, rng):
         room.send(chess_game.choose_color, rng.choice(["White", "Black"]))

@@ -226,6 +226,7 @@ async def test_a_player_whose_membership_is_outdated_learns_who_is_missing(party
 
 @pytest.mark.parametrize("how", [*long("closes"), "crashes"])
 @pytest.mark.parametrize("order", [NAMES[:3], *long(NAMES[2::-1])], ids=" ".join)
+@pytest.mark.long
 async def test_a_pause_stops_naming_the_players_who_have_returned(party, order, how):
     match = await Match.start(party, 4)
     for name in NAMES:

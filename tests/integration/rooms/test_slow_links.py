@@ -150,6 +150,7 @@ async def test_a_player_does_not_skip_if_that_takes_longer_or_loses_events(party
     assert snapshots_received(cyn) == before
 
 
+@pytest.mark.long
 async def test_a_return_from_an_outage_is_not_blamed_on_a_slow_link(party, short_log):
     *_, cyn = await start(party, loop(10, size=10))
     before = snapshots_received(cyn)

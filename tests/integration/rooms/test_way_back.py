@@ -335,6 +335,7 @@ async def test_a_pause_suggests_the_current_code_if_nothing_else_leads_to_the_ga
     assert (ben.room.seat, moves(ben)) == (1, ["Ben", "back"])
 
 
+@pytest.mark.long
 async def test_a_pause_suggests_no_code_while_the_newer_game_is_connected_but_paused(party):
     ada, ben = await party.match(PatientEvening, TWO)
     await ben.close()

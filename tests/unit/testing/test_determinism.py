@@ -32,7 +32,7 @@ def test_a_deterministic_state_machine_passes_and_the_report_summarizes_the_run(
     assert str(report).startswith("70 commands matched in two processes; 15 snapshots restored, ")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_versioned_state_machine_runs_at_its_newest_version():
     assert check_deterministic(faulty_machines.SecondEdition, WORDS).commands == 70
 
@@ -48,7 +48,7 @@ def test_dependence_on_set_order_is_detected_at_the_first_affected_command():
     assert "not on set order" in text
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_dependence_on_hashes_memory_addresses_and_clocks_is_detected():
     assert "command 1 (b'word 0' from member 0): the digest differs" in found(faulty_machines.Hashes)
     assert "the reply differs" in found(faulty_machines.LooksAtAddresses)
@@ -70,7 +70,7 @@ def test_a_snapshot_that_is_not_frozen_is_detected():
     assert "started after command 4 was changed by later commands" in text
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_exceptions_and_process_exits_are_reported():
     text = found(faulty_machines.Raises)
     assert "command 6 (b'word 5' from member 0)" in text
@@ -96,7 +96,7 @@ def test_a_worker_reports_invalid_return_values_and_snapshot_errors():
     assert "OSError" in worker.end().error
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_slow_snapshot_chunks_are_reported_but_do_not_fail_the_check():
     report = check_deterministic(faulty_machines.Slow, WORDS[:3])
     assert report.slowest_chunk_ms > 45

@@ -123,6 +123,7 @@ async def test_a_guest_stays_away_across_a_host_migration_and_the_next_host_ends
     assert [each.name for each in third.room.players] == ["Ann"]
 
 
+@pytest.mark.long
 async def test_a_guest_who_went_dark_under_an_older_host_is_away_but_an_absent_one_stays_absent(wifi, monkeypatch):
     (first, _, _), (ann, bob, cat) = await lobby(wifi, laptops=3)
     await lock(cat, seconds=AWAY_S + 10)

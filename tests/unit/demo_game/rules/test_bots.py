@@ -37,7 +37,7 @@ def test_beginner_in_a_four_player_game_beats_easy_bots_and_loses_to_hard_ones(
     assert low < 100 * tally.by_seat[0] / tally.games < high  # 74 and 14 % of 1000 games
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_each_skill_beats_the_one_below_it() -> None:
     for skill in (Skill.EASY, Skill.MEDIUM):
         tally = balance.measure(60, STANDARD, [skill, Skill(skill + 1)])

@@ -84,6 +84,7 @@ def test_a_client_waits_for_an_older_server_that_sends_no_rejection():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("computers", [1, 15])
+@pytest.mark.long
 def test_five_games_that_are_joined_at_once_do_not_slow_each_other(computers):
     lan = CodeLan()
     for game in range(5):

@@ -112,7 +112,7 @@ def test_a_transfer_fills_a_home_uplink_and_adds_little_queueing_delay(loss, buf
     assert line.queue_s(0.5) < 0.020 and line.queue_s(1 - 1e-9) < 0.050
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_fifty_megabytes_cross_a_home_uplink_with_one_percent_loss():
     line = Line(10, 0.040, 0.01)
     line.send(50_000_000)
