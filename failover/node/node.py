@@ -173,7 +173,7 @@ class Node:
             nursery.start_soon(parts.server.watch)
             nursery.start_soon(parts.presence.run, parts.links.poll)
             nursery.start_soon(parts.fitness.run)
-            nursery.start_soon(run_watchdog, parts.context, parts.transport.real)
+            nursery.start_soon(run_watchdog, parts.context, parts.transport.real, parts.presence.polled)
             nursery.start_soon(parts.own_address.keep_published)
             nursery.start_soon(parts.short_codes.run)
             nursery.start_soon(others.search_for_host)

@@ -27,13 +27,12 @@ from failover.net.sockets import Transport, UdpTransport
 from failover.node.hosting.watchdog import READY
 from failover.node.hosting.watchdog_command import watchdog_command
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Poller
+from failover.node.runtime.signals import Signal
 from failover.node.runtime.surroundings import system_clock
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.node.runtime.trio_tools import ki_protected
 
 log = player_logger()
 
-POLL_INTERVAL_S = 0.25
 START_TIMEOUT_S = 30.0
 RESTART_DELAY_MIN_S = 0.5
 RESTART_DELAY_MAX_S = 60.0
@@ -41,12 +40,14 @@ _REPLY_SIZE_MAX = 512
 
 
 @ki_protected
-async def run_watchdog(context: NodeContext, transport: Transport) -> None:
+async def run_watchdog(context: NodeContext, transport: Transport, polled: Signal) -> None:
     """Keep a watchdog process running until cancelled, so that peers learn of a crash immediately.
 
     A watchdog is useful only if this member can become the host of other members. It is therefore not started
     until this member is a voter and has at least one peer. With `Settings.survivor_continues`, a learner has one
     too, because its crash must be detectable from the moment it is promoted.
+
+    The watchdog and the paths to the peers are checked whenever `polled` is notified.
     """
     if not context.settings.exit_notice or context.replica.is_witness:
         return
@@ -56,9 +57,8 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
         # real processes.
         return
     pid = os.getpid()
-    poller = Poller(context.lifecycle.status_changed, POLL_INTERVAL_S)
     while not _is_needed(context):
-        await poller.wait(is_idle=True)
+        await polled.wait()
     command = watchdog_command()
     if command is None:
         log.info(
@@ -72,7 +72,7 @@ async def run_watchdog(context: NodeContext, transport: Transport) -> None:
     while context.exit_notice.is_on and os.getpid() == pid:
         level = logging.WARNING if delay_s == RESTART_DELAY_MIN_S else logging.DEBUG
         try:
-            await _run_once(command, context, transport)
+            await _run_once(command, context, transport, polled)
         except Exception as error:
             # Do not retry. If the watchdog command is the game's own executable, every attempt might open another
             # game window.
@@ -101,7 +101,7 @@ def _is_needed(context: NodeContext) -> bool:
     return context.me in membership.all_voters or bool(context.settings.survivor_continues)
 
 
-async def _run_once(command: list[str], context: NodeContext, transport: UdpTransport) -> None:
+async def _run_once(command: list[str], context: NodeContext, transport: UdpTransport, polled: Signal) -> None:
     """Start one watchdog process, and return when it has ended. Raises only if it fails to start."""
     async with _open_process(command, transport.fileno()) as process:
         assert process.stdin is not None and process.stdout is not None
@@ -117,24 +117,12 @@ async def _run_once(command: list[str], context: NodeContext, transport: UdpTran
         if not context.exit_notice.is_on:
             return
         context.loop.command(lambda core, _: core.set_exit_commitment(commitment))
-        async with open_unwrapping_nursery() as nursery:
-            nursery.start_soon(_keep_updated, process.stdin, context, secret, sent)
-            await process.wait()
-            nursery.cancel_scope.cancel()
+        with suppress(trio.BrokenResourceError):
+            while process.poll() is None:
+                if (current := _datagrams(context, secret)) != sent:
+                    await process.stdin.send_all(sent := current)
+                await polled.wait()
         context.loop.command(lambda core, _: core.set_exit_commitment(None))
-
-
-@ki_protected
-async def _keep_updated(watchdog: trio.abc.SendStream, context: NodeContext, secret: bytes, sent: bytes) -> None:
-    """Send the watchdog new datagrams whenever the members or the paths to them change."""
-    # A relayed datagram also depends on the session with the relay, which changes without a signal.
-    has_relay = context.loop.with_peers(lambda peers, _: peers.relay_server is not None)
-    poller = Poller(context.lifecycle.status_changed, POLL_INTERVAL_S)
-    with suppress(trio.BrokenResourceError):
-        while True:
-            if (current := _datagrams(context, secret)) != sent:
-                await watchdog.send_all(sent := current)
-            await poller.wait(is_idle=not has_relay)
 
 
 @asynccontextmanager

@@ -138,6 +138,7 @@ class PeerDirectory:
         The members and secrets are also saved to the storage, for use on the next start.
         """
         cluster_info = self._replica.cluster_info
+        peers_before = self.members, self.former
         self._was_rejoining = self._replica.applied_index < self._readmitted_at
         is_behind = self._was_behind = self._is_behind()
         sources = self._peer_sources(cluster_info)
@@ -158,7 +159,8 @@ class PeerDirectory:
         self.former = sorted(former)
         self._engine.departed = frozenset(departed)
         self._loop.with_peers(lambda peers, _: peers.set_members(members, departed, former))
-        self._context.lifecycle.notify_status()
+        if (self.members, self.former) != peers_before:
+            self._context.lifecycle.notify_status()
         if self._engine.view.role is Role.LEADER:
             for member in just_departed:
                 self.notify_removed(member)

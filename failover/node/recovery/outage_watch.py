@@ -37,8 +37,9 @@ DELAY_MIN_S = 3.0
 DELAY_MAX_S = 86_400.0
 POLL_S = POLL_INTERVAL_S
 LIST_S = 2.0
-"""The interval between listings of the networks. They are listed at every poll once a heartbeat is late."""
-LATE_HEARTBEATS = 1.5
+"""The interval between listings of the networks while no pause or countdown depends on them."""
+LATE_HEARTBEAT_S = 0.15
+"""A longer silence may be the start of a pause, whose first message must already name a lost network."""
 SILENT_S = 0.5
 FROZEN_S = 2.0
 """A longer gap between two polls shows that this process was frozen or asleep."""
@@ -190,6 +191,7 @@ class OutageWatch:
         unix_time = self._context.surroundings.unix_time  # only this clock shows the pause of a virtual machine
         polled_at = self._clock(), unix_time()
         while True:
+            was_offline = self.is_offline
             await self._check_networks()
             if self._engine.is_stopped:
                 break
@@ -201,7 +203,7 @@ class OutageWatch:
             self._record_contact()
             self._extend_offline_period()
             self._check_relay()
-            if self._has_outage:
+            if self._is_blocked or self.is_offline != was_offline:
                 self._context.lifecycle.notify_status()
                 if self._delay_s is not None and self.continues_in_s == 0:
                     self._continue_alone()
@@ -212,10 +214,10 @@ class OutageWatch:
             await trio.sleep(POLL_S)
 
     @property
-    def _has_outage(self) -> bool:
-        """Whether `outage` may have anything to report. Its details then change with time."""
+    def _is_blocked(self) -> bool:
+        """Whether commits may be blocked. The details in `outage` then change with time."""
         is_quorum_lost = self._engine.view.quorum_loss is not None
-        return is_quorum_lost or self.is_offline or self._stalls.is_stalled or self._stalls.is_disk_failing
+        return is_quorum_lost or self._stalls.is_stalled or self._stalls.is_disk_failing
 
     def _continue_alone(self) -> None:
         # The heartbeat thread can change the facts after the decision. The next decision then has the reason.
@@ -262,13 +264,21 @@ class OutageWatch:
             self._offline_since = now
             self._record_disturbance(Wait.NETWORK_LOST)
 
+    def _must_watch_networks(self, now: float) -> bool:
+        """Return whether to list the networks at every poll."""
+        if self.is_offline:
+            return True
+        if now - self._contact_at >= LIST_S:
+            return False
+        # Which of two computers continues depends on even a brief loss, and on whether contact has followed it.
+        if self._delay_s is not None and self._partner is not None:
+            return True
+        return now - self._last_received_at(self._connected_peers()) > LATE_HEARTBEAT_S
+
     async def _check_networks(self) -> None:
         now = self._clock()
         is_counting_down = self._may_count_down()
-        silence_s = now - self._last_received_at(self._connected_peers())
-        is_heartbeat_late = silence_s > LATE_HEARTBEATS * self._context.settings.timing.heartbeat_s
-        is_about_to_pause = is_heartbeat_late and now - self._contact_at < LIST_S
-        if not (is_counting_down or is_about_to_pause or self.is_offline) and now - self._listed_at < LIST_S:
+        if not (is_counting_down or self._must_watch_networks(now)) and now - self._listed_at < LIST_S:
             return
         self._listed_at = now
         networks = await self._list_networks(is_counting_down)

@@ -149,7 +149,7 @@ class Connectivity:
             if not may_be_ending or changed_s >= ENDING_S:
                 changed_s = 0.0
                 self._set_status(status)
-            is_idle = self.status == Interruption()
+            is_idle = not self.status.is_paused and self.status.outage == Outage()
 
     def _outage(self) -> Outage:
         if self._outages is None:

@@ -84,11 +84,6 @@ class Notifier:
         self.notify(event)
         self.announced.notify()
 
-    @property
-    def has_unread_announcements(self) -> bool:
-        """Whether `take_announcements` would return any."""
-        return any(polls == self.polls for polls, _ in self._announcements)
-
     def take_announcements(self) -> list[RoomEvent]:
         """Return the announcements since the last call that the program has not read. It can still read them."""
         unread = [event for polls, event in self._announcements if polls == self.polls]

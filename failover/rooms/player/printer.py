@@ -10,8 +10,6 @@ from failover.rooms.events import Paused, RoomEvent
 from failover.rooms.player.notifier import Notifier
 
 POLL_S = 0.25
-QUIET_POLL_S = 1.0
-"""The interval while there is nothing to print."""
 IDLE_S = 2.0
 """A program counts as not polling after this long. It may also be blocked in `input` or in `Reply.result`."""
 ADVICE = "Ask them to check their network and open the game, or continue alone if the game offers that."
@@ -22,14 +20,13 @@ async def print_unread(notifier: Notifier, output: Callable[[str], None]) -> Non
     polls = notifier.polls
     idle_s = 0.0  # counted in steps, because a program cannot poll while the whole process is frozen
     while not notifier.is_closed:
-        step_s = POLL_S if notifier.has_unread_announcements else QUIET_POLL_S
-        with trio.move_on_after(step_s) as step:
+        with trio.move_on_after(POLL_S) as step:
             await notifier.announced.wait()
         if notifier.polls != polls:
             polls = notifier.polls
             idle_s = 0.0
         elif step.cancelled_caught:
-            idle_s += step_s
+            idle_s += POLL_S
         if idle_s >= IDLE_S:
             for event in notifier.take_announcements():
                 output(_with_advice(event))

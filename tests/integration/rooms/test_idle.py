@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 
 import pytest
@@ -47,13 +48,23 @@ def contacts(laptop):
     return [each.addresses for each in Ticket.parse(laptop.room.ticket).contacts]
 
 
-async def test_only_the_engine_and_the_failure_detectors_run_often(idle):
+@pytest.mark.parametrize("history", ["nothing", "a pause", "a kick"])
+async def test_only_the_engine_and_the_failure_detectors_run_often(idle, history):
+    ada, ben, _ = idle
+    if history == "a pause":
+        ben.turn_wifi_off()
+        await until(lambda: ben.seen(Paused))
+        ben.turn_wifi_on()
+    elif history == "a kick":
+        ada.seen()
+        await ada.room.kick("Cyn")
+    await trio.sleep(QUIET_S)
     steps = Steps()
     trio.lowlevel.add_instrument(steps)
     await trio.sleep(QUIET_S)
     frequent = {name.split(".")[-2] for name, count in steps.by_task.items() if count > 2 * len(idle) * QUIET_S}
-    assert frequent == {"Node", "Presence", "OutageWatch"}
-    assert not [name for name in steps.by_task if name.startswith("failover.rooms.host") or "nvitation" in name]
+    assert frequent == {"Node", "Presence", "OutageWatch", "printer"}
+    assert not [name for name in steps.by_task if re.search("rooms.host|Invitation|Connectivity|GameSearch", name)]
 
 
 async def test_no_ticket_is_rebuilt_and_the_networks_are_rarely_listed(party, monkeypatch):
@@ -117,3 +128,34 @@ async def test_a_code_that_expires_while_the_computer_sleeps_is_replaced(party):
     ada.asleep_s += CODE_MAX_S
     await until(lambda: ada.room.code != code, 3)
     await party.open(Diary, "Ben", ada.room.code)
+
+
+class Impatient(Diary):
+    continue_after_s = 3
+
+
+async def test_a_brief_loss_of_wifi_prevents_a_countdown_whenever_it_happens(party):
+    """Ben's laptop roams to an access point that leads nowhere. The rounds drift against the polls."""
+    ada, ben = await party.match(Impatient, ["Ada", "Ben"])
+    for _ in range(12):
+        await trio.sleep(3.03)
+        ben.turn_wifi_off()
+        await trio.sleep(0.26)
+        ben.transport.has_wifi = True
+        await trio.sleep(2)
+        assert ada.seen(Paused)[-1].continue_after_s
+        assert not ben.seen(Paused)[-1].continue_after_s
+        ben.turn_wifi_on()
+
+
+@pytest.mark.parametrize("delay_s", [0.0, 0.7, 1.4])
+async def test_an_unused_address_that_was_lost_earlier_does_not_prevent_a_countdown(party, monkeypatch, delay_s):
+    ada, ben = await party.match(Impatient, ["Ada", "Ben"])
+    with monkeypatch.context() as patch:
+        two_addresses = property(lambda transport: (transport.address, Address("10.0.9.9", 1)))
+        patch.setattr(type(ada.transport), "local_addresses", two_addresses)
+        await trio.sleep(3 + delay_s)
+    await trio.sleep(1.2)
+    ben.turn_wifi_off()
+    await trio.sleep(2)
+    assert ada.seen(Paused)[-1].continue_after_s

@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from failover import Settings
-from failover.node.hosting.watchdog_runner import POLL_INTERVAL_S
+from failover.node.membership.presence import POLL_INTERVAL_S
 from tests.support.instrumentation import RELAXED
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.processes.support.cluster_checks import events_of

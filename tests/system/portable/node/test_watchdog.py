@@ -40,7 +40,7 @@ def started(monkeypatch):
         return processes[-1]
 
     monkeypatch.setattr(trio.lowlevel, "open_process", open_and_collect)
-    monkeypatch.setattr(watchdog_runner, "POLL_INTERVAL_S", 0.001)
+    monkeypatch.setattr("failover.node.membership.presence.POLL_INTERVAL_S", 0.001)
     return processes
 
 
