@@ -22,11 +22,14 @@ from failover.net.relay.quotas import Limits
 from failover.node.components import Components
 from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host import Host
+from failover.node.membership import presence
 from failover.node.requests.unreliable import Handler
 from failover.node.runtime.signals import Signal
 from failover.raft.core import Core
 from failover.raft.status import CoreStatus, FollowerStatus
 
+POLL_S = presence.POLL_INTERVAL_S
+"""The interval of `MemberInternals.polled`."""
 STREAM_BODY_MAX = STREAM_SIZE_MAX
 STREAM_OVERHEAD = OVERHEAD_SIZE + FRAMES_SIZE_MAX - STREAM_SIZE_MAX
 """The bytes that an IP packet adds to the body of a stream message."""
@@ -53,6 +56,11 @@ class MemberInternals:
     def changed(self) -> Signal:
         """See `Lifecycle.changed`."""
         return self._parts.lifecycle.changed
+
+    @property
+    def polled(self) -> Signal:
+        """See `Presence.polled`."""
+        return self._parts.presence.polled
 
     @property
     def storage_error(self) -> str:

@@ -43,8 +43,11 @@ class Poller:
             is_idle: Whether the body would do nothing until the signal is notified. This must be false if it is
                 waiting for a timeout, or for anything else that the signal does not report.
         """
-        await trio.sleep(self._interval_s)
+        earliest = trio.current_time() + self._interval_s
         if is_idle and self._seen == self._signal.count:
             await self._signal.wait()
-            await trio.lowlevel.checkpoint_if_cancelled()  # the change may have been the member's last
+        if trio.current_time() < earliest:
+            await trio.sleep_until(earliest)
+        else:
+            await trio.lowlevel.checkpoint()  # the change may have been the member's last
         self._seen = self._signal.count

@@ -8,13 +8,12 @@ from typing import NoReturn
 import trio
 
 from failover import Member
-from failover.node.member_internals import MemberInternals
+from failover.node.member_internals import POLL_S, MemberInternals
 from failover.rooms.events import EventsMissed
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.stream.receiver import SLOW_S, StateReceiver
 
-POLL_S = 0.25
 SILENT_S = 0.6
 STEADY_S = 2.0
 """A snapshot that arrives sooner than this after an outage or a failing disk is no sign of a slow link."""
@@ -31,7 +30,7 @@ async def report_lag(member: Member[RoomView], notifier: Notifier, stream: State
     lagged_at = -math.inf
     disk_stalled_at = -math.inf
     while True:
-        await trio.sleep(POLL_S)
+        await internals.polled.wait()
         now = trio.current_time()
         log = internals.log_status()
         was_frozen = now - polled_at > POLL_S + SILENT_S
