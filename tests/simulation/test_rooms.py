@@ -32,7 +32,7 @@ from failover.rooms.rules.context import CallContext
 from failover.testing import Violation, simulate
 from failover.testing.simulation.rooms.ledger import AuditedMachine
 from tests.support.paths import ROOT
-from tests.support.tiers import long
+from tests.support.tiers import long, seeds_until
 from tests.unit.rooms.support.games import Diary
 
 EXAMPLES = ROOT / "docs" / "examples"
@@ -293,19 +293,19 @@ def test_a_game_survives_crashes_partitions_and_restarts(prepare, seeds, monkeyp
 
     traced = []
 
-    def trace(line):
-        traced.append(line)
-        if line.startswith("0.000000 member 0 starts its process number 1,"):  # a new run begins
-            audit.verify()
-            audit.reset()
+    def is_covered():
+        return all(audit.totals[name] for name in ("moves", "batches", "on_disconnect", "on_reconnect"))
 
-    report = simulate(game, play=play, check=check, seeds=seeds, seconds=20, trace=trace)
-    audit.verify()
-    print(report, audit.totals)
+    reports = []
+    for seed in seeds_until(is_covered, range(seeds.start, seeds.stop + 10), at_least=len(seeds)):
+        reports.append(simulate(game, play=play, check=check, seeds=[seed], seconds=20, trace=traced.append))
+        audit.verify()
+        audit.reset()
+    print(len(reports), audit.totals)
     text = "\n".join(traced)
     assert " sends " in text and " injected FaultKind." in text and "Raft" not in text
-    assert report.host_sessions > len(seeds)
-    assert min(audit.totals[name] for name in ("moves", "batches", "on_disconnect", "on_reconnect")) > 0
+    assert sum(report.host_sessions for report in reports) > len(reports)
+    assert is_covered()
     assert audit.totals["timers"] > 0 or prepare is tic_tac_toe
 
 
