@@ -92,7 +92,8 @@ RESUMABLE = (*IN_PARALLEL, f"--progress={PROGRESS_FILE}")
 LONG: Tier = (
     # This repeats CI's unit tests, because the property tests among them now try all their examples.
     (("pytest", "-m", "long or not long", "tests/unit", *RESUMABLE),),
-    (("pytest", "-m", "long", *VIRTUAL_TIME_FOLDERS, *RESUMABLE),),
+    # A single test runs up to 300 seeds, which can take longer than the usual timeout.
+    (("pytest", "-m", "long", *VIRTUAL_TIME_FOLDERS, *RESUMABLE, "--timeout=3600"),),
     (("pytest", "-m", "long", "tests/system", *RESUMABLE),),
     (("tests.tools.newest", "--unlocked"),),
 )
