@@ -457,7 +457,7 @@ class SharedCodes:
         now = self._clock()
         for code in list(self._codes.values()):
             self._tick(code, now)
-            # The serving task's own timer stands still while the computer is asleep.
+            # The serving task's own timer does not advance while the computer is asleep.
             if code.service is not None and (has_changed or code.service.server.is_over(now)):
                 code.service.waiting.cancel()
         if has_changed or self.invitation is None:  # the newest code may have expired
