@@ -12,6 +12,7 @@ from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.answers import GuestAnswer, Outcome
 from failover.rooms.session.session import Session, SessionState
 from failover.testing import FaultKind, Faults, Violation, simulate
+from failover.testing.simulation.rooms import phone
 from failover.testing.simulation.simulated_network import Link
 from tests.simulation.support.taps import StreamedTaps, Taps
 from tests.support.tiers import long, long_after, seeds_until
@@ -19,7 +20,6 @@ from tests.unit.rooms.support.games import Diary, OpenDiary
 
 BATCHES = [range(3), *(range(start, start + 25) for start in range(100, 300, 25))]
 PARTITIONS = Faults(every_s=4.0, kinds=frozenset({FaultKind.PARTITION, FaultKind.HEAL}))
-SLOW_LINKS = Faults(kinds=frozenset({FaultKind.SLOW_LINK, FaultKind.HEAL}))
 SLOW_DISKS = Faults(kinds=frozenset({FaultKind.SLOW_DISK}), link=Link(delay_s=(0.02, 0.06)))
 QUITS = Faults(kinds=frozenset({FaultKind.CLOSE, FaultKind.RESTART}))
 
@@ -126,9 +126,12 @@ def test_a_planted_bug_that_repeats_a_guests_move_is_found(game, is_forgotten, m
         return run_once(draft, call, dispatch)
 
     monkeypatch.setattr(guests, "run_once", run_again)
+    # A gateway answers an earlier call itself, unless it is behind the host. With these odds, most runs have one.
+    monkeypatch.setattr(phone, "RESET_PROBABILITY", 0.5)
+    monkeypatch.setattr(phone, "LATE_S", (0.0, 0.2, 0.4))
+    faults = Faults(every_s=2.0, kinds=frozenset({FaultKind.SLOW_LINK}))
     with pytest.raises(Violation, match=r"(?s)of phone \d changed the room twice.*guests=4"):
-        # An earlier call arrives late in only about one run in twenty.
-        simulate(game, guests=4, faults=SLOW_LINKS, seeds=range(55, 255))
+        simulate(game, guests=4, faults=faults, seeds=range(20))
 
 
 @pytest.mark.parametrize("game", [Taps, *long(StreamedTaps)])
