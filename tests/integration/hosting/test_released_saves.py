@@ -1,6 +1,9 @@
 """A released save keeps its map, its constants and its stored variables, in a room and with `share_hosting`."""
 
+import hashlib
+
 import pytest
+import trio
 
 from failover.hosting import saved_games
 from failover.hosting.opening import _listing_class
@@ -9,7 +12,7 @@ from tests.integration.hosting.support.programs import Program, host_among
 from tests.integration.rooms.support.players import Party
 from tests.integration.rooms.support.released import install_save
 from tests.support.paths import RELEASED_DATA
-from tests.unit.api.programs.mine import DIGS, HOSTED_ID, HOSTED_TYPES, ROCK, TUNNEL, Mining, Tile
+from tests.unit.api.programs.mine import DIGS, HOSTED_ID, HOSTED_TYPES, ROCK, TUNNEL, Mine, Mining, Tile
 
 
 def released_saves(kind):
@@ -44,3 +47,21 @@ async def test_a_released_game_with_its_own_server_resumes(arena, nursery, monke
     await host_among(ada)
     ada.world.dig()
     check_dug(ada.world, DIGS + 1)
+
+
+async def test_each_save_has_the_same_bytes_as_under_release_e036e98b(arena, monkeypatch):
+    monkeypatch.setattr(Tile, "dug", 0)
+    ada = await host_among(await arena.open("Ada", state_types=Mining.state_types))
+    digest = hashlib.sha256()
+    mine = Mine()
+    for number in range(30):
+        mine.ticks += 1
+        if number % 3 == 0:
+            mine.dig()
+        await ada.save(mine)
+        await trio.sleep(0.5)  # the program polls meanwhile
+        room = ada.hosting._room._frame.room
+        digest.update(room.game + room.constants)
+        if number % 10 == 0:
+            mine = ada.hosting.load()
+    assert digest.hexdigest()[:16] == "a959c5029f52c151"
