@@ -3,7 +3,7 @@
 Underneath is a room whose state is the saved world, and whose rules do nothing. Its match starts with the first
 save. Each module imports only those listed above it:
 
-    world.py           the room's `Game`, and the encoding of the world
+    game.py            the room's `Game`
     period.py          one period as host, and its pending saves
     addresses.py       chooses the IPv4 addresses of a computer
     locator.py         tracks where the host is, and when clients must reconnect

@@ -28,13 +28,12 @@ from failover.hosting.availability import describe_resignation
 from failover.hosting.coordinator import Coordinator
 from failover.hosting.locator import Destination, HostUnavailable
 from failover.hosting.period import Period, refused_save
-from failover.hosting.world import WorldStore
 from failover.logs import player_logger
 from failover.raft.effects import StopReason
 from failover.rooms import Computer, Reply, Room
-from failover.rooms.objects.clocks import show_clock
 from failover.rooms.room import EventIterator
-from failover.rooms.values.conversion import Mismatch
+from failover.worlds import LiveWorld, show_clock
+from failover.worlds.annotated.conversion import Mismatch
 
 log = player_logger()
 
@@ -69,7 +68,7 @@ class Hosting:
     and `poll` with a timeout wait for the network.
     """
 
-    def __init__(self, room: Room[Any], coordinator: Coordinator, store: WorldStore) -> None:
+    def __init__(self, room: Room[Any], coordinator: Coordinator, store: LiveWorld) -> None:
         self._room = room
         self._coordinator = coordinator
         self._link = coordinator.link
@@ -338,7 +337,7 @@ class Hosting:
                 "each save takes %.0f ms for a world of %d kB, so saving this often slows the game; %s",
                 1000 * took_s,
                 size // 1000,
-                self._store.largest_part_of(world),
+                self._store.largest_part(world),
             )
 
     def _stop_serving(self) -> list[StopHost]:

@@ -12,13 +12,13 @@ from typing import Any
 
 from failover import UsageError
 from failover.hosting.coordinator import Coordinator
+from failover.hosting.game import game_class
 from failover.hosting.handle import Hosting
-from failover.hosting.world import WorldStore, game_class
 from failover.rooms import Room, SavedRoom, saved_rooms, tryout
-from failover.rooms.objects.catalog import is_entry
 from failover.rooms.opening import open_async, open_in_thread, room_options
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema
 from failover.rooms.session.options import RoomOptions
+from failover.worlds import LiveWorld, is_entry
 
 LOWEST_FITNESS = 1
 
@@ -117,7 +117,7 @@ def _room_options(
     if migrate is not None:
         attributes["migrate"] = staticmethod(migrate)
     game = game_class(game_id, state_types=state_types, max_players=max_players, **attributes)
-    schema = Schema(game, object_store=WorldStore)
+    schema = Schema(game, has_own_server=True)
     coordinator = Coordinator(math.inf if tryout.is_active() else poll_timeout_s)  # for breakpoints
 
     def rate_fitness() -> int | None:
@@ -131,5 +131,5 @@ def _room_options(
 
 
 def _handle_for(room: Room[Any], options: RoomOptions) -> Hosting:
-    assert isinstance(options.own_server, Coordinator) and isinstance(options.schema.state, WorldStore)
-    return Hosting(room, options.own_server, options.schema.state)
+    assert isinstance(options.own_server, Coordinator)
+    return Hosting(room, options.own_server, LiveWorld(options.schema.codec, options.schema.observer))

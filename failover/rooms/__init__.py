@@ -15,16 +15,14 @@
         ...  # each frame: room.poll(), draw room.view, and room.send(Race.roll) on a click
 
 docs/rooms/tutorial.md is a tutorial, and docs/internals/architecture.md follows a move through the code. The
-package is built on the library's public API. Each part imports only those above it:
+package is built on the library's public API, and on `failover.worlds`, which stores the game's state. Each part
+imports only those above it:
 
     game.py         Game, move, timer and the other names that the rules use
     events.py       the events that a player receives
     threads/        keeps the program from blocking or starving a room's own thread
     reply.py        a future for plain code, trio and asyncio
-    failures.py     distinguishes a failure of the rules from Ctrl+C and cancellation
     codes.py        compares typed codes, tickets and names
-    values/         checks values against their annotations, and converts them to plain data
-    objects/        stores a state that consists of the game's own objects
     protocol/       what members exchange and store: commands, answers, the room's state and its changes
     rules/          inspects and calls the author's game, and fits a saved room to edited rules
     stream/         carries streamed ticks to each player, at the rate that the link allows
@@ -77,12 +75,12 @@ from failover.rooms.game import (
     timer,
 )
 from failover.rooms.local import LocalRoom
-from failover.rooms.objects.declarations import adapter, room_clock, static, stored, transient
 from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
 from failover.rooms.player.computers import Computer
 from failover.rooms.reply import Reply
 from failover.rooms.room import Room
 from failover.rooms.saved import SavedRoom, saved_rooms
+from failover.worlds.declarations import adapter, room_clock, static, stored, transient
 
 __all__ = [
     "Action",

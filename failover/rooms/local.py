@@ -10,8 +10,6 @@ from failover.rooms.events import RoomEvent
 from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, RoomRandom, State
 from failover.rooms.host.referee import Referee
 from failover.rooms.host.ticker import Ticker
-from failover.rooms.objects.clocks import show_clock
-from failover.rooms.objects.variables import WholeState
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import parse_answer_untrusted
@@ -20,7 +18,8 @@ from failover.rooms.protocol.event_log import EventLog, Inbox
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.schema import schema_of
-from failover.rooms.values.conversion import Mismatch
+from failover.worlds import World, show_clock
+from failover.worlds.annotated.conversion import Mismatch
 
 
 class LocalRoom(Generic[State]):
@@ -44,7 +43,7 @@ class LocalRoom(Generic[State]):
         if not (game.min_players if start else 0) <= len(players) <= game.max_players:
             counts = " to ".join(map(str, sorted({game.min_players, game.max_players})))
             raise UsageError(f"the game needs {counts} players, got {len(players)}")
-        self._edited: WholeState | None = None
+        self._edited: World | None = None
         """The object that `state` last returned, whose changes are stored before the next call."""
         self._edited_lobby: Any = None
         self._bugs: list[BaseException] = []
@@ -73,8 +72,8 @@ class LocalRoom(Generic[State]):
         if not self._room.match:
             raise UsageError("there is no state before the first match; call start() first")
         if self._edited is None:
-            self._edited = self._schema.load_whole(self._room)
-        show_clock(self._schema.clocked, self._room_time)
+            self._edited = self._schema.load_world(self._room)
+        show_clock(self._schema.codec.clocked, self._room_time)
         return cast(State, self._edited.state)
 
     @property
@@ -127,7 +126,7 @@ class LocalRoom(Generic[State]):
     def view(self, seat: int | str | None) -> Any:
         """Return what the player in `seat` sees, or what a spectator sees if `seat` is None."""
         self._store_edits()
-        show_clock(self._schema.clocked, self._room_time)
+        show_clock(self._schema.codec.clocked, self._room_time)
         return self._frame(None if seat is None else self._find(seat)).view
 
     def poll(self, seat: int | str) -> list[RoomEvent]:

@@ -16,7 +16,6 @@ from failover.node.runtime.signals import Signal
 from failover.rooms.codes import is_same_name
 from failover.rooms.legacy import snapshots as legacy_snapshots
 from failover.rooms.legacy.referee import LegacyReferee
-from failover.rooms.objects.encoding import STATE_MAX
 from failover.rooms.protocol.changes import (
     CHUNK_SIZE,
     NOT_APPLIED,
@@ -35,7 +34,8 @@ from failover.rooms.protocol.versions import CHANGES_VERSION, NEWEST_VERSION, PR
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug, log_bug
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import Mismatch, decode_untrusted, encode
+from failover.worlds import STATE_MAX
+from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, encode
 
 ROOM_SIZE_MAX = 4 * STATE_MAX
 """A bound on the encoded room, which also holds the timers' arguments and the result."""

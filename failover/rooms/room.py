@@ -25,7 +25,6 @@ from failover.rooms.game import (
     Result,
     has_guests,
 )
-from failover.rooms.objects.clocks import show_clock
 from failover.rooms.player import handover, kicking
 from failover.rooms.player.computers import Computer, list_computers, next_host_name
 from failover.rooms.player.frame import Frame, Reader
@@ -36,7 +35,8 @@ from failover.rooms.reply import CALLBACK_WORKER, Reply
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.schema import Schema
 from failover.rooms.threads.catch_up import CatchUp
-from failover.rooms.values.conversion import Mismatch
+from failover.worlds import show_clock
+from failover.worlds.annotated.conversion import Mismatch
 
 View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
 _Event = TypeVar("_Event")
@@ -99,7 +99,7 @@ class Room(Generic[View, Lobby, Live]):
     def view(self) -> View | None:
         """What `Game.view` returns for this player, or None until the first match starts."""
         if self._frame.room.match:
-            show_clock(self._schema.clocked, self._link.publisher.room_time)
+            show_clock(self._schema.codec.clocked, self._link.publisher.room_time)
         view: View | None = self._frame.view
         return view
 

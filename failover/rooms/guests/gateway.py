@@ -36,7 +36,7 @@ from failover.rooms.protocol.state import Claim
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import Mismatch, decode_untrusted
+from failover.worlds.annotated.conversion import Mismatch, decode_untrusted
 
 log = player_logger()
 

@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import Any
 
 from failover.rooms.game import Player
-from failover.rooms.values.shapes import ANY, Mismatch, Shape, check_depth, hashed, wrong
+from failover.worlds.annotated.shapes import ANY, Mismatch, Shape, check_depth, hashed, wrong
 
 TYPE_KEY = "_type"
 SAFE_INTEGER = 2**53 - 1

@@ -8,11 +8,9 @@ from typing import Any
 
 from failover import MalformedBytes
 from failover.rooms.events import RulesFailed, SeatMoved
-from failover.rooms.failures import is_interruption
 from failover.rooms.game import Game, Player, has_actions
 from failover.rooms.guests.json_values import TYPE_KEY, dumps, to_json
 from failover.rooms.guests.options import SECURE
-from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.player.frame import Frame
 from failover.rooms.protocol.answers import bug_reason, public_reason
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, RoomState, Timer
@@ -22,7 +20,9 @@ from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.saved_types import saved_types
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import Mismatch, encode
+from failover.worlds import StaticCache
+from failover.worlds.annotated.conversion import Mismatch, encode
+from failover.worlds.failures import is_interruption
 
 
 class Reporter:

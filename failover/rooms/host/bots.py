@@ -13,11 +13,9 @@ import trio
 
 from failover import Host, NotHost, OutcomeUnknown
 from failover.logs import player_logger
-from failover.rooms.failures import is_interruption, leaves, message_of
 from failover.rooms.game import InvalidMove, Player, RoomRandom
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.host.stalls import off_the_clock
-from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import BotMove, Move
 from failover.rooms.protocol.streamed import StreamedStates
@@ -25,7 +23,9 @@ from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.actions import match_offers, random_call
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import Mismatch
+from failover.worlds import StaticCache
+from failover.worlds.annotated.conversion import Mismatch
+from failover.worlds.failures import is_interruption, leaves, message_of
 
 log = player_logger()
 
@@ -147,7 +147,7 @@ class _MatchHost:
     @property
     def state(self) -> Any:
         room = self._streamed.shown_room(self._host.state.room)
-        return self._schema.load_whole(room, cache=self._cache).state
+        return self._schema.load_world(room, cache=self._cache).state
 
     @property
     def players(self) -> tuple[Player, ...]:

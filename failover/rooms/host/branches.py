@@ -9,7 +9,7 @@ from failover.node.member_internals import HostInternals
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.streamed import StreamedStates
 from failover.rooms.protocol.view import RoomView
-from failover.rooms.values.conversion import encode
+from failover.worlds.annotated.conversion import encode
 
 
 def adopt_streamed(host: Host[RoomView], states: StreamedStates) -> RoomState:

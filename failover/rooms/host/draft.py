@@ -16,7 +16,7 @@ from failover.rooms.protocol.state import FAILURE, Emitted, RoomState, Timer
 from failover.rooms.rules.calls import GameCaller, Timing, reason_of
 from failover.rooms.rules.context import EMITS_MAX
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
-from failover.rooms.values.conversion import Mismatch, Plain
+from failover.worlds.annotated.conversion import Mismatch, Plain
 
 log = player_logger()
 

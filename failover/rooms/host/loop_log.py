@@ -13,7 +13,7 @@ from failover.rooms.host.loop_times import Cause, LoopTimes
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.shapes import Mismatch
+from failover.worlds.annotated.shapes import Mismatch
 
 LOST_S = 0.5
 """A loop is reported once it has skipped this much time. A single hiccup has no cause worth naming."""
@@ -116,7 +116,7 @@ class LoopLog:
                     f"storing the state ({len(room.game):,} bytes) takes {self._times.state_ms:.0f} ms each time"
                 )
                 with suppress(Mismatch):
-                    text += f"; {self._schema.state.largest_part(room)}"
+                    text += f"; {self._schema.codec.largest_part(self._schema.load_world(room))}"
                 return text
             case Cause.THREADS:
                 return _BUSY_THREADS

@@ -368,7 +368,7 @@ class Proposer:
         self._reschedule()
         if room.match:
             with self.log.timing_work():
-                self._schema.state.prepare(room)
+                self._referee.prepare(room)
         return Proposal(index, sum(map(len, change)), reply)
 
     def _reschedule(self) -> None:
@@ -383,7 +383,7 @@ class Proposer:
         """Return when the log needs another entry for the streamed ticks, or to record the time; see `TICK_S`."""
         if self._checkpoints.deadline < math.inf:
             return self._checkpoints.deadline
-        has_clocked_model = self._schema.clocked and self._room.phase == "playing"
+        has_clocked_model = self._schema.codec.clocked and self._room.phase == "playing"
         is_waiting = self._room.timers or self._ticker.watches_time or has_clocked_model
         if not is_waiting or self._room.clock.is_stopped:
             return math.inf

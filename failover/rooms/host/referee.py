@@ -17,8 +17,9 @@ from failover.rooms.protocol.commands import MALFORMED, Command, HostCommand, Ow
 from failover.rooms.protocol.released import is_creator
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.calls import GameCaller, OnBug, log_bug
+from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
-from failover.rooms.values.conversion import Plain, encode
+from failover.worlds.annotated.conversion import Plain, encode
 
 BANNED_MAX = 256
 _UNHURRIED = Pace()
@@ -28,7 +29,7 @@ LiveSource = Callable[[], Mapping[bytes, bytes]]
 
 
 class Referee:
-    """Runs commands, one at a time. It keeps no state between them.
+    """Runs commands, one at a time. Between them, it keeps only the game's objects, which saves loading them.
 
     Args:
         checks_places: Whether a newcomer can be refused for lack of a place. `LocalRoom` admits everyone.
@@ -45,6 +46,7 @@ class Referee:
         earliest_member: Callable[[], bytes] = bytes,
     ) -> None:
         self._schema = schema
+        self._working_copy = self._schema.new_working_copy()
         self._on_bug = on_bug
         self._live = live
         self._checks_places = checks_places
@@ -72,7 +74,7 @@ class Referee:
         start = room
         if room.events or room.clock.is_stopped:  # the events belong to the previous change
             start = replace(room, events=(), clock=room.clock.as_of(time))
-        caller = GameCaller(self._schema, random, self._on_bug, self._live(), pace.timing)
+        caller = GameCaller(self._schema, self._working_copy, random, self._on_bug, self._live(), pace.timing)
         draft = Draft(self._schema, caller, start, room.clock.read(time), pace)
         draft.fire_timers()
         if ticker is not None:
@@ -83,6 +85,10 @@ class Referee:
         else:
             room = draft.room.with_fields(time=time, revision=room.revision + 1)
         return room, Answer(room.revision, outcome)
+
+    def prepare(self, room: RoomState) -> None:
+        """Load the game's objects for the next command now, unless the last one has left them."""
+        self._working_copy.prepare(saved_world(room))
 
     def _dispatch(self, draft: Draft, command: Command, sender: bytes | None) -> object:
         """Run a command, and return the value of its answer."""

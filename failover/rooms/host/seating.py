@@ -14,7 +14,7 @@ from failover.rooms.host.draft import Draft
 from failover.rooms.protocol.commands import Presence
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.calls import reason_of
-from failover.rooms.values.conversion import Plain
+from failover.worlds.annotated.conversion import Plain
 
 # --- arrivals and departures ---
 

@@ -20,7 +20,7 @@ from failover.rooms.protocol.commands import MALFORMED, Command, Presence
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.calls import GameCaller, OnBug, reason_of
 from failover.rooms.rules.schema import Method, Schema
-from failover.rooms.values.conversion import Mismatch, Plain
+from failover.worlds.annotated.conversion import Mismatch, Plain
 
 # One command fires no further timer once it has reached any of these limits.
 _FIRINGS_MAX = 64
@@ -37,6 +37,7 @@ class LegacyReferee:
     def __init__(self, schema: Schema, on_bug: OnBug) -> None:
         self._schema = schema.legacy
         self._game = self._schema.game
+        self._working_copy = self._schema.new_working_copy()
         self._on_bug = on_bug
         self.rejections = 0
         """How many moves, timers and hooks the rules have failed or rejected."""
@@ -53,7 +54,7 @@ class LegacyReferee:
         random = RoomRandom(context.epoch, context.index, context.time)
         self._room = start
         self._context = context
-        self._caller = GameCaller(self._schema, random, self._on_bug)
+        self._caller = GameCaller(self._schema, self._working_copy, random, self._on_bug)
         self._fire_timers()
         outcome = self._attempt(lambda: self._dispatch(command, context.sender))
         if self._room is not start:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from failover.rooms.protocol.state import DEFAULTS, ROOM, RoomState
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 
 SNAPSHOT_FORMAT = 1
 _FIELDS = ("phase", "match", "players", "spectators", "game", "result", "timers", "is_listed", "time", "revision")

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
-from failover.rooms.objects.encoding import FORMS_MAX, forms_in_untrusted, is_object_graph
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.migration import check_contents, check_readable
+from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.shapes import Mismatch
+from failover.worlds import FORMS_MAX
+from failover.worlds.annotated.shapes import Mismatch
 
 
 class FitCheck:
@@ -39,26 +38,28 @@ class FitCheck:
         return lobby is not None and room.lobby_shape != lobby.shape and room.lobby != previous.lobby
 
     def _state_is_due(self, previous: RoomState, room: RoomState) -> bool:
-        if room.shape == self._schema.state.shape:
+        if room.shape == self._schema.codec.shape:
             return False
         if room.match != previous.match or room.constants != previous.constants:
             return True
         if room.game == previous.game:
             return False
-        if is_object_graph(room.game):
-            return self._record_forms(room.game)
+        try:
+            forms = saved_world(room).forms()
+        except Mismatch:
+            return True  # loading reports this
+        if forms is not None:
+            return self._record_forms(forms)
         # An annotated state has no table of its classes, and a game loop cannot afford to load each state twice.
         return not self._schema.tick_rates
 
-    def _record_forms(self, data: bytes) -> bool:
+    def _record_forms(self, forms: set[bytes]) -> bool:
         """Remember the forms of a state, and return whether any is new."""
-        with suppress(Mismatch):  # loading reports this
-            forms = forms_in_untrusted(data)
-            if forms <= self._known_forms:
-                return False
-            if len(self._known_forms) > FORMS_MAX:
-                self._known_forms.clear()
-            self._known_forms |= forms
+        if forms <= self._known_forms:
+            return False
+        if len(self._known_forms) > FORMS_MAX:
+            self._known_forms.clear()
+        self._known_forms |= forms
         return True
 
 

@@ -19,13 +19,13 @@ from failover.rooms.events import (
     StateChanged,
 )
 from failover.rooms.game import Game, Player
-from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.player.transitions import events_between
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
 from failover.rooms.rules.migration import load_for_player
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import Mismatch
+from failover.worlds import StaticCache
+from failover.worlds.annotated.conversion import Mismatch
 
 log = player_logger()
 
@@ -48,10 +48,10 @@ class Frame:
         if not self.room.match:
             return None
         game = self.schema.game
-        whole = load_for_player(self.schema, self.room, self.cache)
+        world = load_for_player(self.schema, self.room, self.cache)
         if _shows_whole_state(game):
-            return whole.state  # unlike `reading`, this never waits for a running move
-        with self.schema.reading(self.room, whole) as state:
+            return world.state  # unlike `reading`, this never waits for a running move
+        with self.schema.reading(self.room, world) as state:
             if self.me is None or self.me.is_spectator:
                 return game.spectator_view(state)
             return game.view(state, self.me)

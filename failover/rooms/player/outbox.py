@@ -34,7 +34,7 @@ from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import PAYLOAD_MAX
-from failover.rooms.values.conversion import Mismatch
+from failover.worlds.annotated.conversion import Mismatch
 
 PENDING_MAX = 256
 """How many calls may wait to be sent. Further calls are rejected."""

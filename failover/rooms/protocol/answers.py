@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from failover import MalformedBytes
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 
 WRONG_CODE = "This code is not valid. Scan the QR code again."
 OUTDATED = "That was chosen in another copy of the game, so it had no effect."

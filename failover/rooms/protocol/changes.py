@@ -19,7 +19,7 @@ from failover.rooms.protocol import released
 from failover.rooms.protocol.delta import diff
 from failover.rooms.protocol.state import DEFAULTS, ROOM, RoomState
 from failover.rooms.protocol.versions import FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 
 NOT_APPLIED = b"\x00"
 """The reply to a change that did not apply to the current revision. The sender must send its command again."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import NamedTuple, assert_never
 
 from failover import MalformedBytes
-from failover.rooms.values.conversion import Converter, Mismatch, decode_untrusted, encode
+from failover.worlds.annotated.conversion import Converter, Mismatch, decode_untrusted, encode
 
 BATCH_MAX = 64
 """How many moves of a `Batch` the host runs at most."""

@@ -15,7 +15,7 @@ from itertools import takewhile
 from typing import Any, NamedTuple
 
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
-from failover.rooms.values.conversion import Converter, Plain
+from failover.worlds.annotated.conversion import Converter, Plain
 
 KEPT_MAX, KEPT_SIZE_MAX = 1024, 256_000
 """How many events, and how many bytes of their values, a snapshot holds."""

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from failover import MalformedBytes
 from failover.rooms.protocol.state import DEFAULTS, RoomState
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 
 
 class Carrier(enum.Enum):

@@ -13,7 +13,7 @@ from typing import Any, Literal, cast
 from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player, has_guests
 from failover.rooms.protocol.answers import LastCall
 from failover.rooms.protocol.clock import GameClock
-from failover.rooms.values.conversion import Converter, Plain, encode
+from failover.worlds.annotated.conversion import Converter, Plain, encode
 
 SCREENS_MAX = 8
 FAILURE = (b"failure",)

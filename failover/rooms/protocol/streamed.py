@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from failover import MalformedBytes
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 
 KEPT_MAX = 64
 TIME_MAX_S = 2.0**40

@@ -3,8 +3,7 @@
 `Schema` is the entry point. Nothing here does I/O.
 
     saved_types.py       a room's record of its layouts
-    annotated_store.py   stores the state by its annotations
-    object_store.py      stores the state as the game's own objects
+    model.py             describes a game and its state to `failover.worlds`
     schema.py            validates a game, and converts its state, moves and timers
     actions.py           the moves that a player can make now
     context.py           the `ctx` argument

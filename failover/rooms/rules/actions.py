@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
 from failover import UsageError
-from failover.rooms.failures import describe, is_interruption
 from failover.rooms.game import Action, ActionsFailed, Player, has_actions
-from failover.rooms.objects.static_cache import StaticCache
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.schema import Method, Schema
+from failover.worlds import StaticCache
+from failover.worlds.failures import describe, is_interruption
 
 _KINDS: dict[object, str] = {int: "integer", float: "number", str: "text", bool: "boolean"}
 _RANDOM_NUMBERS = range(11)
@@ -53,7 +53,7 @@ def match_offers(schema: Schema, room: RoomState, player: Player, cache: StaticC
     if not has_actions(type(schema.game)):
         return _all_offers(schema, lambda move: not move.is_lobby_move)
     try:
-        with schema.reading(room, schema.load_whole(room, cache=cache)) as state:
+        with schema.reading(room, schema.load_world(room, cache=cache)) as state:
             returned = list(schema.game.actions(state, player) or ())
     except BaseException as error:
         if is_interruption(error):

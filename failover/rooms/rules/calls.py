@@ -9,14 +9,15 @@ from typing import Any
 
 from failover import FailoverError
 from failover.logs import player_logger
-from failover.rooms.failures import is_interruption, message_of
 from failover.rooms.game import InvalidMove, Player, RoomRandom
-from failover.rooms.objects.clocks import using_clock
 from failover.rooms.protocol.answers import bug_reason
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.context import CallContext
+from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import Method, Schema
-from failover.rooms.values.conversion import Plain
+from failover.worlds import WorkingCopy, using_clock
+from failover.worlds.annotated.conversion import Plain
+from failover.worlds.failures import is_interruption, message_of
 
 log = player_logger()
 
@@ -44,12 +45,14 @@ class GameCaller:
     def __init__(
         self,
         schema: Schema,
+        working_copy: WorkingCopy,
         random: RoomRandom,
         on_bug: OnBug,
         live: Mapping[bytes, bytes] | None = None,
         timing: Timing = nullcontext,
     ) -> None:
         self._schema = schema
+        self._working_copy = working_copy
         self._random = random
         self._on_bug = on_bug
         self._timing = timing
@@ -88,11 +91,11 @@ class GameCaller:
 
         try:
             if name == "setup":
-                data = schema.state.create(lambda: invoke(ctx))
+                data = self._working_copy.create(lambda: invoke(ctx))
                 return schema.with_state(ctx.finish(), data), None
             if move is not None and move.is_lobby_move:
                 return run(ctx.lobby)
-            data, (finished, value) = schema.state.edit(room, run)
+            data, (finished, value) = self._working_copy.edit(saved_world(room), run, name)
             finished = schema.with_state(finished, data)
             inputs = ctx.inputs()
             if inputs != room.inputs and finished != room:

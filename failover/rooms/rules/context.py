@@ -11,10 +11,10 @@ from typing import Any
 
 from failover import UsageError
 from failover.rooms.game import NO_SEAT, Player, RoomRandom
-from failover.rooms.objects.encoding import STATE_MAX
 from failover.rooms.protocol.state import Emitted, RoomState, Timer
 from failover.rooms.rules.schema import PAYLOAD_MAX, Schema
-from failover.rooms.values.conversion import Converter, encode
+from failover.worlds import STATE_MAX
+from failover.worlds.annotated.conversion import Converter, encode
 
 TIMERS_MAX = 256
 EMITS_MAX = 256

@@ -3,31 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
 from failover import WrongVersion
 from failover.logs import player_logger
-from failover.rooms.failures import describe, is_interruption
-from failover.rooms.objects.clocks import using_clock
-from failover.rooms.objects.encoding import (
-    FormName,
-    Unreadable,
-    decode_form_untrusted,
-    forms_in_untrusted,
-    is_object_graph,
-)
-from failover.rooms.objects.libraries import pygame_conflict
-from failover.rooms.objects.static_cache import StaticCache
-from failover.rooms.objects.variables import WholeState
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.rules.annotated_store import OnDrop
+from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.saved_calls import SavedCalls
-from failover.rooms.rules.saved_types import saved_layout
+from failover.rooms.rules.saved_types import saved_lobby_layout
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import Converter, Mismatch, decode_untrusted
+from failover.worlds import (
+    OnDrop,
+    StaticCache,
+    Unreadable,
+    World,
+    using_clock,
+)
+from failover.worlds.annotated.conversion import Converter, Mismatch, decode_untrusted
+from failover.worlds.failures import describe, is_interruption
 
 log = player_logger()
 
@@ -43,7 +38,7 @@ class _Part(NamedTuple):
     """Whether it was stored under the types that the game has now."""
     load: Callable[..., Any]
     convert: Callable[[RoomState, Callable[[Any], Any], OnDrop], Any]
-    store: Callable[[RoomState, object], RoomState]
+    store: Callable[[RoomState, Any], RoomState]
 
 
 def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
@@ -52,9 +47,9 @@ def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
             "state",
             "migrate",
             room.game,
-            room.shape == schema.state.shape,
-            schema.load_whole,
-            schema.state.migrate,
+            room.shape == schema.codec.shape,
+            schema.load_world,
+            lambda room, convert, on_drop: schema.codec.migrate(saved_world(room), convert, on_drop),
             schema.store,
         )
     if schema.lobby is not None:
@@ -70,7 +65,7 @@ def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
 
 
 def _convert_lobby(converter: Converter, room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
-    layout = saved_layout(room, converter, room.lobby_shape, room.lobby)
+    layout = saved_lobby_layout(room, converter)
     return converter.adapt(convert(converter.thaw(decode_untrusted(room.lobby), layout)), on_drop)
 
 
@@ -88,15 +83,15 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
     game = schema.game
     parts = list(_parts(schema, room))
     calls = _calls(schema, room)
-    is_current = (room.version, room.shape, room.types) == (game.version, schema.state.shape, calls.new_types())
+    is_current = (room.version, room.shape, room.types) == (game.version, schema.codec.shape, calls.new_types())
     if is_current and all(part.is_current for part in parts):
-        if any(form.codec == "adapter" for form in _forms(room.game)):
+        if saved_world(room).has_adapters():
             # The shape does not cover an adapter's code, and a host that cannot load would reject every move.
             load_for_player(schema, room)
         return room
     check_readable(schema, room, allows_older=room.version < game.version)
     updated = calls.converted()
-    updated = replace(updated, version=game.version, shape=schema.state.shape, revision=room.revision + 1)
+    updated = replace(updated, version=game.version, shape=schema.codec.shape, revision=room.revision + 1)
     dropped: list[str] = []
     for part in parts:
         try:
@@ -149,7 +144,8 @@ def check_contents(schema: Schema, room: RoomState, *, allows_older: bool = Fals
     """Check only the state and the lobby, which are what a player reads. See `check_readable`."""
     for part in _parts(schema, room):
         if not part.is_current and not _needs_migrate(schema, room, part):
-            _check_pygame(part.data)
+            if part.name == "state":
+                _check_pygame(room)
             try:
                 part.load(room)
             except Mismatch as error:
@@ -158,23 +154,16 @@ def check_contents(schema: Schema, room: RoomState, *, allows_older: bool = Fals
                 raise _misfit(schema, room, part, error) from None
 
 
-def load_for_player(schema: Schema, room: RoomState, cache: StaticCache | None = None) -> WholeState:
+def load_for_player(schema: Schema, room: RoomState, cache: StaticCache | None = None) -> World:
     """Return a copy of a running room's state. Raises WrongVersion if this computer cannot load it."""
     try:
-        return schema.load_whole(room, cache=cache)
+        return schema.load_world(room, cache=cache)
     except Mismatch as error:
         raise _differs_from_host(error) from error
 
 
-def _forms(data: bytes) -> list[FormName]:
-    if is_object_graph(data):
-        with suppress(Mismatch):  # loading reports this
-            return [decode_form_untrusted(each) for each in forms_in_untrusted(data)]
-    return []
-
-
-def _check_pygame(data: bytes) -> None:
-    if conflict := pygame_conflict(_forms(data)):
+def _check_pygame(room: RoomState) -> None:
+    if conflict := saved_world(room).pygame_conflict():
         needed, installed = conflict
         raise WrongVersion(
             f"The room uses {needed}, but this computer has {installed}, whose objects differ. Every player needs "

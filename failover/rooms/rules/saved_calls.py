@@ -12,10 +12,10 @@ from failover.rooms.protocol.answers import GuestAnswer, Outcome, parse_guest_an
 from failover.rooms.protocol.state import Guest, RoomState, Timer
 from failover.rooms.rules.saved_types import SavedTypes, saved_types
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
-from failover.rooms.values.layout_search import Undo, find_undo, undone
-from failover.rooms.values.layouts import Layout
-from failover.rooms.values.shapes import Ambiguous
+from failover.worlds.annotated.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
+from failover.worlds.annotated.layout_search import Undo, find_undo, undone
+from failover.worlds.annotated.layouts import Layout
+from failover.worlds.annotated.shapes import Ambiguous
 
 log = player_logger()
 
@@ -70,7 +70,7 @@ class SavedCalls:
                 stale_events = self._room.event_count
         # A lobby or a timer that these rules lack stays in the room, so its layout stays too.
         layouts = self._saved.layouts | {each.name: each.layout for each in converters}
-        layouts["state"] = schema.state.layout
+        layouts["state"] = schema.codec.layout
         return SavedTypes(schema.game.version, stale_events, layouts).dump()
 
     def _timer(self, timer: Timer, trusts_positions: bool) -> Timer | None:
@@ -125,7 +125,7 @@ class SavedCalls:
         room = self._room
         if room.is_legacy:
             return {}
-        state = find_undo(self._schema.state.converter.layout, room.shape, room.game)
+        state = find_undo(self._schema.codec.converter.layout, room.shape, room.game)
         if state is None or self._schema.lobby is None or not room.lobby:
             return state
         lobby = find_undo(self._schema.lobby.layout, room.lobby_shape, room.lobby)

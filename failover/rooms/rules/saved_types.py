@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.values.conversion import Converter, Mismatch
-from failover.rooms.values.layout_search import find_undo, undone
-from failover.rooms.values.layouts import Layout, Row, from_rows
+from failover.worlds.annotated.conversion import Converter, Mismatch
+from failover.worlds.annotated.layout_search import find_layout
+from failover.worlds.annotated.layouts import Layout, Row, from_rows
 
 _STORED = Converter(tuple[int, int, dict[str, list[Row]]], "types")
 
@@ -40,15 +40,15 @@ def saved_types(room: RoomState) -> SavedTypes:
     return types
 
 
-def saved_layout(room: RoomState, converter: Converter, digest: str, data: bytes) -> Layout | None:
-    """Return the layout of the state or the lobby, given its digest and its encoding, or None if it is unknown."""
-    recorded = _parse(room.types).layouts.get(converter.name)
-    if recorded is not None and recorded.digest == digest:
-        return recorded
-    if room.is_legacy or not converter.layout.has_positions:
-        return None
-    undo = find_undo(converter.layout, digest, data)
-    return None if undo is None else undone(converter.layout, undo)
+def recorded_layout(room: RoomState, name: str) -> Layout | None:
+    """Return the layout that a room has recorded for its "state" or its "lobby". It can be out of date."""
+    return _parse(room.types).layouts.get(name)
+
+
+def saved_lobby_layout(room: RoomState, converter: Converter) -> Layout | None:
+    """Return the layout under which the lobby was written, or None if it is unknown."""
+    recorded = recorded_layout(room, "lobby")
+    return find_layout(converter.layout, recorded, room.lobby_shape, room.lobby, searches=not room.is_legacy)
 
 
 @lru_cache(maxsize=16)

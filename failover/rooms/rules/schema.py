@@ -6,25 +6,40 @@ import dataclasses
 import enum
 import functools
 import inspect
-import typing
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from types import ModuleType
 from typing import Any, TypeVar
 
 from failover import MalformedBytes, UsageError
 from failover.node.recovery.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, IS_STREAMED, ROLE, TICK_RATE, Game, Player
-from failover.rooms.objects.clocks import using_clock
-from failover.rooms.objects.static_cache import StaticCache
-from failover.rooms.objects.variables import WholeState
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION
-from failover.rooms.rules.annotated_store import AnnotatedStore, SharingWarnings
-from failover.rooms.rules.object_store import ObjectStore, annotated_store_for, listed_types
-from failover.rooms.rules.saved_types import saved_layout
-from failover.rooms.values.conversion import Converter, Mismatch, Plain, decode_untrusted, encode, thaw, type_hints
-from failover.rooms.values.shapes import NeedsAnnotation, too_large
+from failover.rooms.rules.model import model_of, saved_world
+from failover.rooms.rules.saved_types import saved_lobby_layout
+from failover.worlds import (
+    SavedWorld,
+    SharingWarnings,
+    StaticCache,
+    WorkingCopy,
+    World,
+    new_codec,
+    new_observer,
+    new_working_copy,
+    using_clock,
+)
+from failover.worlds.annotated.conversion import (
+    Converter,
+    Mismatch,
+    Plain,
+    decode_untrusted,
+    encode,
+    thaw,
+    type_hints,
+)
+from failover.worlds.annotated.shapes import NeedsAnnotation, too_large
+
+T = TypeVar("T")
 
 PAYLOAD_MAX = 60_000
 """The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""
@@ -117,6 +132,19 @@ class Message:
         return self.converter.load(decode_untrusted(data))
 
 
+class _NoWorkingCopy:
+    """A game's own server has the objects. Its room runs only the default hooks, which need no state."""
+
+    def create(self, setup: Callable[[], object]) -> bytes:
+        raise UsageError("only the first save can start a game that has its own server")
+
+    def edit(self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
+        return saved.data, change(None)
+
+    def prepare(self, saved: SavedWorld) -> None:
+        pass
+
+
 class Schema:
     """Everything that a room needs to know about a game. Use `schema_of` to get one."""
 
@@ -126,17 +154,18 @@ class Schema:
         is_legacy: bool = False,
         *,
         is_strict: bool = False,
-        object_store: type[ObjectStore] = ObjectStore,
+        has_own_server: bool = False,
     ) -> None:
         _check_attributes(kind)
         self._is_legacy = is_legacy
         self.game = kind()
-        self.state = _new_store(kind, is_legacy, is_strict, object_store)
+        self.codec = new_codec(model_of(kind, is_live=has_own_server), is_test=is_strict, is_legacy=is_legacy)
+        self.observer = new_observer(self.codec)
         lobby_type = _declared_type(kind, "lobby_type")
         self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
         self.event = Message(kind, "event_type", "event", PAYLOAD_MAX)
         self.live = Message(kind, "live_type", "live", LIVE_MAX)
-        self._warnings = SharingWarnings(kind)
+        self._warnings = SharingWarnings(kind.__name__)
         self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
         """The game's moves and timers, by role and name."""
         self.tick_rates: dict[str, float] = {}
@@ -160,7 +189,7 @@ class Schema:
 
         Add a condition here for each new API that changes the stored or sent bytes.
         """
-        if self.is_streamed or (isinstance(self.state, ObjectStore) and self.state.needs_new_format):
+        if self.is_streamed or self.codec.needs_new_format:
             return FIELDS_VERSION
         return PROTOCOL_VERSION
 
@@ -176,41 +205,36 @@ class Schema:
 
     @functools.cached_property
     def strict(self) -> Schema:
-        """The schema for tests, which checks more; see `ObjectStore`."""
-        return Schema(type(self.game), is_strict=True) if isinstance(self.state, ObjectStore) else self
+        """The schema for tests, which checks more if the game has `state_types`."""
+        return self if self.codec.model.entries is None else Schema(type(self.game), is_strict=True)
 
     def qualified(self, name: str) -> str:
         """Return the name of one of the game's methods, with its class."""
         return f"{type(self.game).__name__}.{name}"
 
-    def load(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
-        """Return a copy of the game's state. Raises Mismatch if it was written by rules that differ too much."""
-        if room.is_legacy and not self._is_legacy:
-            return self.legacy.load(room, on_drop)
-        return self.state.load(room, on_drop)
+    def new_working_copy(self) -> WorkingCopy:
+        """Return what holds the game's objects for one period as host."""
+        if self.codec.model.is_live:
+            return _NoWorkingCopy()
+        return new_working_copy(self.codec, self.observer)
 
-    def load_whole(
+    def load(self, room: RoomState) -> Any:
+        """Return a copy of the game's state. Raises Mismatch if it was written by rules that differ too much."""
+        return self.load_world(room).state
+
+    def load_world(
         self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None, cache: StaticCache | None = None
-    ) -> WholeState:
-        """Like `load`, but include the stored variables, so that `store` keeps them. See also `StaticCache`."""
-        if isinstance(self.state, ObjectStore) and not room.is_legacy:
-            return self.state.load_whole(room, on_drop, cache)
-        return WholeState(self.load(room, on_drop))
+    ) -> World:
+        """Like `load`, but include the stored variables. See `WorldCodec.restore`."""
+        codec = self.legacy.codec if room.is_legacy else self.codec
+        return codec.restore(saved_world(room), on_drop, cache)
 
     @contextmanager
-    def reading(self, room: RoomState, whole: WholeState | None = None) -> Iterator[Any]:
+    def reading(self, room: RoomState, world: World | None = None) -> Iterator[Any]:
         """Yield a copy of the state for a hook such as `view`, with the stored variables and the clock set."""
-        whole = whole or self.load_whole(room)
-        if not isinstance(self.state, ObjectStore):
-            yield whole.state
-            return
-        with self.state.variables.installed(whole), using_clock(lambda: room.clock.read(room.time)):
-            yield whole.state
-
-    @property
-    def clocked(self) -> list[ModuleType]:
-        """The modules that `room_clock` names."""
-        return self.state.clocked if isinstance(self.state, ObjectStore) else []
+        world = world or self.load_world(room)
+        with self.codec.installed(world), using_clock(lambda: room.clock.read(room.time)):
+            yield world.state
 
     def load_lobby(self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None) -> Any:
         """Return a copy of the lobby, like `load`. Raises UsageError if the game has none."""
@@ -221,7 +245,7 @@ class Schema:
         plain = decode_untrusted(room.lobby)
         if room.lobby_shape == self.lobby.shape:
             return self.lobby.copy(plain)
-        return self.lobby.restore(plain, saved_layout(room, self.lobby, room.lobby_shape, room.lobby), on_drop)
+        return self.lobby.restore(plain, saved_lobby_layout(room, self.lobby), on_drop)
 
     def store_lobby(self, room: RoomState, lobby: object) -> RoomState:
         """Return the room with a new lobby. Raises Mismatch if that cannot be stored."""
@@ -229,16 +253,13 @@ class Schema:
         data = _encode_within(self.lobby.dump(lobby, self._warnings.report), "lobby", LOBBY_MAX)
         return dataclasses.replace(room, lobby=data, lobby_shape=self.lobby.shape)
 
-    def store(self, room: RoomState, state: object) -> RoomState:
-        """Return the room with a new state or `WholeState`. Raises Mismatch if that cannot be stored."""
-        if type(state) is WholeState and not isinstance(self.state, ObjectStore):
-            state = state.state
-        return self.with_state(room, self.state.dump(state))
+    def store(self, room: RoomState, world: World) -> RoomState:
+        """Return the room with a new world. Raises Mismatch if that cannot be stored."""
+        return self.with_state(room, self.codec.capture(world))
 
     def with_state(self, room: RoomState, data: bytes) -> RoomState:
-        """Return the room with a state that `self.state` has encoded."""
-        constants = self.state.identities.record_for(data) if isinstance(self.state, ObjectStore) else b""
-        return room.with_fields(game=data, shape=self.state.shape, constants=constants)
+        """Return the room with a world that this program has encoded."""
+        return room.with_fields(game=data, shape=self.codec.shape, constants=self.codec.record_constants(data))
 
     def decode_live(self, players: Sequence[Player], values: Mapping[bytes, bytes]) -> dict[int, Any]:
         """Return the connected players' live values by seat, given their encodings by id."""
@@ -307,27 +328,6 @@ def _check_tick(name: str, function: Callable[..., Any]) -> None:
     raise UsageError(
         f"{function.__qualname__} must have the form `def {name}(self, state, ctx, dt)`, without async"
     )
-
-
-def _new_store(
-    kind: type[Game[Any]], is_legacy: bool, is_strict: bool, object_store: type[ObjectStore]
-) -> AnnotatedStore | ObjectStore:
-    annotation = _state_type(kind)
-    entries = listed_types(kind)
-    if entries is None:
-        return AnnotatedStore(kind, annotation, is_legacy=is_legacy)
-    if is_legacy:
-        return annotated_store_for(kind, annotation, is_legacy=True)
-    return object_store(kind, annotation, entries, is_strict=is_strict)
-
-
-def _state_type(kind: type[Game[Any]]) -> Any:
-    """Return the `X` in `Game[X]`, or else the return annotation of `setup`."""
-    for ancestor in kind.__mro__:
-        for base in vars(ancestor).get("__orig_bases__", ()):
-            if typing.get_origin(base) is Game and not isinstance(state := typing.get_args(base)[0], TypeVar):
-                return state
-    return type_hints(kind.setup).get("return", Any)
 
 
 def _declared_type(kind: type[Game[Any]], attribute: str) -> Any:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from failover import MalformedBytes
 from failover.node.member_internals import STREAM_BODY_MAX, STREAM_OVERHEAD
 from failover.rooms.protocol.delta import Delta
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 
 _FRAGMENT = Struct("<QQBIBB")
 _REPORT = Struct("<QQI")

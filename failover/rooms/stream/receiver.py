@@ -10,7 +10,6 @@ import trio
 
 from failover import Epoch, MalformedBytes, Member, Unreliable
 from failover.node.member_internals import MemberInternals
-from failover.rooms.objects.encoding import STATE_MAX
 from failover.rooms.protocol.delta import patch_untrusted
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.stream.bandwidth import Bandwidth
@@ -26,6 +25,7 @@ from failover.rooms.stream.messages import (
     parse_delta_untrusted,
     parse_fragment_untrusted,
 )
+from failover.worlds import STATE_MAX
 
 STATE_SIZE_MAX = 2 * STATE_MAX
 """A bound on the game's state together with its trailer."""

@@ -15,7 +15,7 @@ from failover import Overloaded
 from failover.rooms import move
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.changes import NOT_APPLIED
-from failover.rooms.values.conversion import encode
+from failover.worlds.annotated.conversion import encode
 from tests.support.tiers import long
 from tests.support.waiting import until
 from tests.support.world import DELAY_S

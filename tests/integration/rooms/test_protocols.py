@@ -15,7 +15,7 @@ from failover.rooms.host.host_clock import HostClock
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.versions import FIELDS_VERSION, PROTOCOL_VERSION
 from failover.rooms.session import runtime
-from failover.rooms.values.conversion import decode_untrusted
+from failover.worlds.annotated.conversion import decode_untrusted
 from tests.unit.rooms.support.loops import Idle
 
 OFTEN = failover.Settings(timing=failover.Timing(snapshot_entries=20, kept_entries=5))

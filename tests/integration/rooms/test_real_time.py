@@ -11,7 +11,7 @@ import trio
 from failover import NetSettings, Settings, UsageError
 from failover.rooms import InvalidMove, LocalRoom, move
 from failover.rooms.player import live
-from failover.rooms.values.conversion import encode
+from failover.worlds.annotated.conversion import encode
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary, League, Position
 

@@ -9,7 +9,7 @@ import trio
 
 from failover import FailoverError, open_witness
 from failover.rooms import EventsMissed, GameEvent, Split, move, saved_rooms, tick
-from failover.rooms.values.conversion import encode
+from failover.worlds.annotated.conversion import encode
 from tests.integration.rooms.support.links import limit_download, limit_upload
 from tests.support.world import virtual_surroundings
 from tests.unit.rooms.support.loops import Runner

@@ -13,7 +13,7 @@ import pytest
 from failover.rooms.protocol.changes import decode_room_untrusted, encode_room
 from failover.rooms.protocol.released import FIELDS, Carrier, OlderHost
 from failover.rooms.protocol.versions import FIELDS_VERSION
-from failover.rooms.values.conversion import decode_untrusted
+from failover.worlds.annotated.conversion import decode_untrusted
 from tests.support.waiting import wait_for
 from tests.system.processes.programs import released_host
 from tests.system.processes.support.example_runner import Terminals

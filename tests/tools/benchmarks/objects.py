@@ -24,7 +24,7 @@ class Ordinary(Strategy):
 class _Host:
     def __init__(self, game: type, size: int) -> None:
         # Imported here, because the library of a baseline run may lack what the driver needs.
-        from failover.rooms.values.conversion import encode
+        from tests.support.any_release import encode
         from tests.unit.rooms.support.driver import Driver
 
         self._driver = Driver(type(game.__name__, (game,), {}))  # a class of its own has its own caches
@@ -37,13 +37,12 @@ class _Host:
     def time_moves(self, count: int) -> float:
         """Return the mean milliseconds for a move."""
         from failover.rooms.game import RoomRandom
-        from failover.rooms.host.referee import Referee
         from failover.rooms.protocol.changes import encode_change, encode_room
         from failover.rooms.protocol.commands import Move
         from failover.rooms.protocol.play import record_of
 
-        schema = self._driver.schema
-        referee = Referee(schema)
+        referee = self._driver.referee
+        prepare = getattr(referee, "prepare", None) or self._driver.schema.state.prepare  # up to release 0.5.0
         command = Move(1, "step", self._arguments)
         began = time.process_time()
         for _ in range(count):
@@ -51,7 +50,7 @@ class _Host:
             encoded = encode_room(room)
             record = record_of(command, answer)
             change = encode_change(self._room.revision, self._encoded, encoded, answer.encode(), record)
-            schema.state.prepare(room)
+            prepare(room)
             assert answer.outcome.error is None
             self._room = room
             self._encoded = encoded

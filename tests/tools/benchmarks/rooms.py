@@ -21,16 +21,12 @@ from typing import Any
 import failover
 from failover.machines import Rules
 from failover.rooms import Game, GameContext, Room, create_room, join_room, move, resume_room, saved_rooms
+from tests.support.any_release import Converter, encode
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.children import Child
 from tests.system.support.parentage import die_with_parent
 from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.report import Row, at_most
-
-try:
-    from failover.rooms.values.conversion import Converter, encode
-except ImportError:  # the baseline is release 0.3.0 or earlier
-    from failover.rooms.conversion import Converter, encode
 
 MODULE = "tests.tools.benchmarks.rooms"
 GOALS_MS = {10_000: 1.0, 100_000: 8.0, 1_000_000: 100.0}

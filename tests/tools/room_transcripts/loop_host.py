@@ -5,7 +5,6 @@ from unittest import mock
 from failover.rooms.game import RoomRandom
 from failover.rooms.host.referee import Referee
 from failover.rooms.host.ticker import Ticker
-from failover.rooms.objects.catalog import Catalog
 from failover.rooms.protocol import versions
 from failover.rooms.protocol.changes import encode_change, encode_room
 from failover.rooms.protocol.commands import parse_command_untrusted
@@ -13,7 +12,7 @@ from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import Schema
-from failover.rooms.values.conversion import encode
+from tests.support.any_release import catalog_class, encode
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 
 
@@ -24,8 +23,10 @@ def encode_for_protocol_4(room):
 class LoopHost:
     def __init__(self, game, epoch, encode_room=encode_room):
         # The real digest depends on the Python version, and on whether modules such as numpy have been imported.
-        with mock.patch.object(Catalog, "digest", return_value="0" * 16):
+        with mock.patch.object(catalog_class(), "digest", return_value="0" * 16):
             self.schema = Schema(game)
+        self.live = {}
+        self.referee = Referee(self.schema, lambda name, error: None, live=lambda: self.live)
         self.epoch = epoch
         self.encode_room = encode_room
         self.ticker = Ticker(self.schema)
@@ -34,12 +35,11 @@ class LoopHost:
 
     def run(self, index, name, data):
         before = self.room
-        live = {each.id: encode(index // 7 + each.seat) for each in before.players}
-        referee = Referee(self.schema, lambda name, error: None, live=lambda: live)
+        self.live = {each.id: encode(index // 7 + each.seat) for each in before.players}
         command = parse_command_untrusted(data)
         random = RoomRandom(self.epoch, index)
         sender = name and name.encode()
-        self.room, answer = referee.run(before, command, sender, index * STEP_S, random, ticker=self.ticker)
+        self.room, answer = self.referee.run(before, command, sender, index * STEP_S, random, ticker=self.ticker)
         self.ticker.follow(self.room)
 
         reply = answer.encode()

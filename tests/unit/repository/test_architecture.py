@@ -18,6 +18,7 @@ import failover.hosting
 import failover.machines
 import failover.rooms
 import failover.testing
+import failover.worlds
 from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
 
@@ -42,8 +43,10 @@ MAY_IMPORT = {
 MAY_IMPORT_BESIDE_PUBLIC = {
     "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
     "http": ("failover.http", "failover.machines", "failover.node.runtime.trio_tools"),
+    "worlds": ("failover.worlds", "failover.logs", "failover.machines.coding"),
     "rooms": (
         "failover.rooms",
+        "failover.worlds",
         "failover.encoding.displayed_text",
         "failover.http",
         "failover.logs",
@@ -83,6 +86,9 @@ SHARED_WITH_THE_GAME = {
     ("demo_game/window/party/window.py", "failover.node.hosting.keep_awake.keeping_awake"),
 }
 """The game's only private imports, each of which avoids a second copy of the library's code."""
+WORLDS_INTERFACE = [
+    f"failover.worlds.{name}" for name in (*failover.worlds.__all__, "annotated", "declarations", "failures")
+]
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
 # them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
@@ -110,9 +116,9 @@ KNOW_THE_WORLD = {
         "rooms/threads/catch_up",
         "rooms/threads/worker",
         "rooms/host/loop_times",
-        "rooms/objects/clocks",
-        "rooms/objects/deadline",
-        "rooms/objects/foreign",
+        "worlds/environment/clocks",
+        "worlds/graph/deadline",
+        "worlds/catalog/foreign",
         "rooms/saved",
         "service/command_supervisor",
         "net/sockets",
@@ -169,6 +175,12 @@ def guest_breaks(tree: ast.AST, package: str) -> Iterator[str]:
             yield f"{package} imports {name}, which is not public"
 
 
+def worlds_breaks(tree: ast.AST) -> Iterator[str]:
+    for name in imported(tree):
+        if within(name, "failover.worlds") and not within(name, *WORLDS_INTERFACE):
+            yield f"{name} is not part of the interface of failover.worlds"
+
+
 def http_server_breaks(tree: ast.AST) -> Iterator[str]:
     for name in imported(tree):
         if within(name, *ONLY_FOR_THE_MEMBER_API):
@@ -207,6 +219,8 @@ def breaks(path: str, source: str) -> list[str]:
         found += [f"the library imports {name}" for name in imported(tree) if within(name, "demo_game")]
         if parts[1] in MAY_IMPORT_BESIDE_PUBLIC:
             found += guest_breaks(tree, parts[1])
+        if parts[1] != "worlds":
+            found += worlds_breaks(tree)
         if parts[1] == "http" and parts[2] != "member_api":
             found += http_server_breaks(tree)
     else:
@@ -283,6 +297,8 @@ def test_every_public_name_is_documented():
         ("failover/node/dispatcher.py", "import time"),
         ("failover/net/peer.py", "from random import Random"),
         ("failover/node/bootstrap/startup.py", "import os\nkey = os.urandom(32)"),
+        ("failover/hosting/handle.py", "from failover.worlds.graph_codec import GraphCodec"),
+        ("failover/worlds/codec.py", "from failover.rooms.game import Game"),
         ("failover/monitor/page.py", "import pyglet"),
         ("failover/machines/queue.py", "from failover.state.replica import Replica"),
         ("failover/machines/queue.py", "import failover.net.peers"),
@@ -361,6 +377,6 @@ def test_ci_runs_the_test_command_from_the_readme_with_the_all_option():
 
 def test_rooms_log_only_through_the_player_logger():
     """A room would hide any other logger's warnings."""
-    modules = [name for name in SOURCES if name.startswith("failover/rooms/")]
+    modules = [name for name in SOURCES if name.startswith(("failover/rooms/", "failover/worlds/"))]
     assert modules
     assert [name for name in modules if 'getLogger("failover' in (ROOT / name).read_text("utf-8")] == []

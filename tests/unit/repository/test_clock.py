@@ -27,7 +27,7 @@ OUTSIDE = {
     "cli/ticket.py",
     "cli/witness_tickets.py",
     "cli/witness.py",
-    "rooms/objects/clocks.py",  # recognizes the readings that a model has stored
+    "worlds/environment/clocks.py",  # recognizes the readings that a model has stored
     "rooms/saved.py",
     "node/runtime/surroundings.py",
 }

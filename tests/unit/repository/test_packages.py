@@ -14,16 +14,19 @@ from tests.unit.repository.support.syntax import parse, walk
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
     "failover": "ids errors logs inherited_files events encoding raft storage net state settings messages node"
-    " member member_thread witness __init__ machines http rooms hosting testing service sidecar cli __main__",
+    " member member_thread witness __init__ machines http worlds rooms hosting testing service sidecar"
+    " cli __main__",
     "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
     " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
     " peer peers",
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
-    "failover.rooms": "game events threads reply failures codes values objects protocol rules stream player room"
+    "failover.worlds": "failures annotated notices declarations format catalog model constants graph advice"
+    " environment static codec annotated_codec graph_codec observer working_copy live_world checks __init__",
+    "failover.rooms": "game events threads reply codes protocol rules stream player room"
     " host legacy machine guests saved session tryout opening local __init__",
-    "failover.hosting": "world period addresses locator availability coordinator handle opening __init__",
+    "failover.hosting": "game period addresses locator availability coordinator handle opening __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",

@@ -15,8 +15,9 @@ from failover.rooms import Game, move
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.changes import NOT_APPLIED, encode_change, encode_room
 from failover.rooms.protocol.delta import diff, patch_untrusted
-from failover.rooms.values.conversion import Converter, decode_untrusted, encode
-from failover.rooms.values.encoder import CachingEncoder
+from failover.worlds import World
+from failover.worlds.annotated.conversion import Converter, decode_untrusted, encode
+from failover.worlds.annotated.encoder import CachingEncoder
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary
 
@@ -62,7 +63,7 @@ def test_applying_a_change_gives_exactly_the_second_state(parts, data):
     first, second = (data.draw(st.lists(st.sampled_from(parts) | STATES, max_size=6)) for _ in range(2))
     driver = Driver(Anything)
     for state in (first, second):
-        old, new = driver.machine.view().encoded, encode_room(driver.schema.store(driver.room, state))
+        old, new = driver.machine.view().encoded, encode_room(driver.schema.store(driver.room, World(state)))
         for entry in encode_change(driver.room.revision, old, new, b"done"):
             reply = driver.commit(entry)
         assert (reply, exactly(driver.state)) == (b"done", exactly(state))

@@ -7,7 +7,7 @@ import pytest
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import bug_reason, public_reason
 from failover.rooms.protocol.commands import encode_command, parse_command_untrusted
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary
 

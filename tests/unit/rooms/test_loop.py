@@ -14,7 +14,7 @@ from failover.rooms.protocol.changes import decode_room_untrusted, encode_room
 from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.schema import schema_of
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 from tests.unit.rooms.support.loops import Idle, Runner
 
 

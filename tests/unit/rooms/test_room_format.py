@@ -10,7 +10,7 @@ from failover.rooms.protocol import released
 from failover.rooms.protocol.changes import decode_room_untrusted, encode_change, encode_room
 from failover.rooms.protocol.state import DEFAULTS, RoomState
 from failover.rooms.protocol.versions import FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
-from failover.rooms.values.conversion import Mismatch, decode_untrusted, encode
+from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, encode
 from tests.unit.rooms.support.full_room import with_later_fields
 
 VERSIONS = [PROTOCOL_VERSION, FIELDS_VERSION]

@@ -15,7 +15,7 @@ from failover.rooms.game import RoomRandom
 from failover.rooms.machine import RoomMachine
 from failover.rooms.rules.saved_types import SavedTypes
 from failover.rooms.rules.schema import schema_of
-from failover.rooms.values.conversion import encode
+from failover.worlds.annotated.conversion import encode
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 

@@ -17,7 +17,7 @@ from failover.rooms.protocol.commands import encode_command, parse_command_untru
 from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import Guest, RoomState
 from failover.rooms.rules.schema import schema_of
-from failover.rooms.values.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 from tests.support.paths import RELEASED_DATA
 from tests.tools.room_transcripts import games
 from tests.tools.room_transcripts.loop_host import LoopHost, encode_for_protocol_4

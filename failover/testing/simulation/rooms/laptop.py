@@ -19,7 +19,6 @@ from failover.errors import NotAdmitted, Superseded
 from failover.member import Member, open_member
 from failover.node.runtime.surroundings import Surroundings
 from failover.rooms import saved
-from failover.rooms.failures import describe
 from failover.rooms.guests.server import GatewayServer
 from failover.rooms.protocol.commands import Command
 from failover.rooms.protocol.state import RoomState
@@ -37,6 +36,7 @@ from failover.testing.simulation.rooms.party import Party
 from failover.testing.simulation.rooms.player import SimulatedPlayer, TracedRoom
 from failover.testing.simulation.rooms.ports import CodeSockets, SimulatedGatewayServer
 from failover.testing.simulation.simulated_disk import ProcessDied, SimulatedDisk
+from failover.worlds.failures import describe
 
 if TYPE_CHECKING:
     from failover.node.components import Components

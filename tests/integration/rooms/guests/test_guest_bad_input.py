@@ -14,7 +14,7 @@ from failover.http.messages import Response
 from failover.rooms.guests.limits import LIMITS
 from failover.rooms.guests.pages import Pages
 from failover.rooms.guests.server import ADDRESS_CONNECTIONS_MAX, TIMEOUT_S
-from failover.rooms.values.conversion import encode
+from failover.worlds.annotated.conversion import encode
 
 SAY = {"number": 1, "type": "move", "move": "say", "match": 1, "arguments": {"word": "hi"}}
 

@@ -10,7 +10,8 @@ import functools
 import random
 import sys
 
-from failover.rooms.objects.encoding import (
+from failover.worlds.annotated.shapes import Mismatch
+from failover.worlds.format import (
     LINK,
     Tables,
     decode_tables_untrusted,
@@ -18,8 +19,7 @@ from failover.rooms.objects.encoding import (
     join_sections,
     split_sections_untrusted,
 )
-from failover.rooms.objects.reader import read_untrusted
-from failover.rooms.values.shapes import Mismatch
+from failover.worlds.graph.reader import read_untrusted
 from tests.unit.rooms.support import zoo
 from tests.unit.rooms.support.graphs import CATALOG, CONSTANTS, dump, dump_sections, foreign_values, generators
 

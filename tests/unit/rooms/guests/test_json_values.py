@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from failover.rooms import Player
 from failover.rooms.guests.json_values import from_json_untrusted, to_json
-from failover.rooms.values.conversion import Converter, Mismatch
+from failover.worlds.annotated.conversion import Converter, Mismatch
 
 
 class Suit(enum.Enum):

@@ -14,7 +14,7 @@ from failover.rooms.protocol.commands import parse_command_untrusted
 from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import schema_of
-from failover.rooms.values.conversion import encode
+from tests.support.any_release import encode
 
 EPOCH = Epoch(bytes(16), 1)
 
@@ -25,6 +25,7 @@ class Driver:
     def __init__(self, game, names=("Ada", "Ben"), *, starts=True, is_legacy=False):
         self.schema, self.is_legacy = schema_of(game), is_legacy
         self.machine, self.index, self.time = RoomMachine(self.schema), 0, 0.0
+        self.referee = Referee(self.schema)
         self._written = b""
         self.members(*names)
         if starts:
@@ -47,7 +48,7 @@ class Driver:
         before = migrated(self.schema, self.room)
         if before.game == self._written:  # a host keeps its objects only for the same bytes object
             before = replace(before, game=self._written)
-        room, answer = Referee(self.schema).run(before, parse_command_untrusted(data), sender, self.time, random)
+        room, answer = self.referee.run(before, parse_command_untrusted(data), sender, self.time, random)
         self._written = room.game
         base = None if self.room.is_legacy else self.room.revision
         return encode_change(base, self.machine.view().encoded, encode_room(room), answer.encode())

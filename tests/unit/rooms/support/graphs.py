@@ -18,14 +18,18 @@ import numpy as np
 import pygame
 
 from failover.rooms import Game, Player, adapter, move
-from failover.rooms.objects.catalog import Catalog
-from failover.rooms.objects.constants import Constants
-from failover.rooms.objects.encoding import Numbering, join_sections
-from failover.rooms.objects.reader import read_untrusted
-from failover.rooms.objects.writer import write
+from failover.rooms.rules.model import TYPE_CODECS
+from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.constants.guard import Constants
+from failover.worlds.format import Numbering, join_sections
+from failover.worlds.graph.reader import read_untrusted
+from failover.worlds.graph.writer import write
 from tests.unit.rooms.support import zoo
 
-CATALOG = Catalog([zoo, zoo.listed, zoo.Plain.act, adapter(zoo.Box, dump=lambda box: box.contents, load=zoo.Box)])
+CATALOG = Catalog(
+    [zoo, zoo.listed, zoo.Plain.act, adapter(zoo.Box, dump=lambda box: box.contents, load=zoo.Box)],
+    type_codecs=TYPE_CODECS,
+)
 CONSTANTS = (zoo.NOTHING, zoo.EMPTY, zoo.Suit.SPADES, zoo.Wall.NORTH | zoo.Wall.SOUTH, zoo.Plain, zoo.listed, list)
 
 

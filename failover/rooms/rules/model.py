@@ -1,0 +1,73 @@
+"""Describes a game and a room's state in the terms of `failover.worlds`."""
+
+from __future__ import annotations
+
+import dataclasses
+import typing
+from typing import Any, TypeVar
+
+from failover.rooms.game import Game, Player, RoomRandom
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.rules.saved_types import recorded_layout
+from failover.worlds import Model, SavedWorld, is_entry, value_codec
+from failover.worlds.annotated.conversion import type_hints
+
+
+def model_of(kind: type[Game[Any]], *, is_live: bool = False) -> Model:
+    """Return what a game class declares about its state."""
+    return Model(
+        name=kind.__name__,
+        home=kind.__module__,
+        version=kind.version,
+        annotation=_state_type(kind),
+        entries=_listed_types(kind),
+        type_codecs=TYPE_CODECS,
+        excluded=(Game,),
+        is_live=is_live,
+    )
+
+
+def saved_world(room: RoomState) -> SavedWorld:
+    """Return the world of a room's current or latest match."""
+    layout = recorded_layout(room, "state")
+    return SavedWorld(room.game, room.shape, room.constants, room.version, layout, room.is_legacy)
+
+
+def _state_type(kind: type[Game[Any]]) -> Any:
+    """Return the `X` in `Game[X]`, or else the return annotation of `setup`."""
+    for ancestor in kind.__mro__:
+        for base in vars(ancestor).get("__orig_bases__", ()):
+            if typing.get_origin(base) is Game and not isinstance(state := typing.get_args(base)[0], TypeVar):
+                return state
+    return type_hints(kind.setup).get("return", Any)
+
+
+def _listed_types(game: Any) -> list[object] | None:
+    """Return a game's `state_types`, or None if it has none, or predates them and keeps other data there."""
+    declared = game.state_types
+    if isinstance(declared, list | tuple) and (not declared or any(map(is_entry, declared))):
+        return list(declared)
+    return None
+
+
+class _SeedText(str):
+    """Replaces the seed of a `RoomRandom`, which uses only its `repr`."""
+
+    __repr__ = str.__str__
+
+
+def _room_random_items(generator: RoomRandom) -> list[Any]:
+    seed, drawn, gauss_next = generator.getstate()
+    return [repr(seed), drawn, gauss_next]
+
+
+def _make_room_random(seed: str, drawn: int, gauss_next: float | None) -> RoomRandom:
+    generator = RoomRandom()
+    generator.setstate((_SeedText(seed), drawn, gauss_next))
+    return generator
+
+
+TYPE_CODECS = (
+    value_codec("Player", Player, dataclasses.astuple, Player),
+    value_codec("RoomRandom", RoomRandom, _room_random_items, _make_room_random),
+)

@@ -1,0 +1,133 @@
+"""Stores a game's world as bytes, and restores it on another computer or in a later version of the game.
+
+This package is private, and does no I/O. Rooms and `share_hosting` use it, and replicate the bytes. It imports
+neither: all that it knows about a program is a `Model`.
+
+# The interface
+
+    codec = new_codec(model)              a WorldCodec: capture, restore and migrate
+    observer = new_observer(codec)        the checks that warn the author
+    new_working_copy(codec, observer)     for a host that calls the game's code, as a room does
+    LiveWorld(codec, observer)            for a server that changes its objects by itself
+
+A `World` is the game's state, together with the globals and class attributes that `stored` names. A `SavedWorld`
+is its encoding, together with what a reader must know about the writer. Other packages import only the names in
+`__all__`, `declarations`, `failures`, and `annotated`, which also converts their moves and messages.
+
+There are two codecs. Without `state_types`, `AnnotatedCodec` follows the state's type annotation, and stores a
+tree of plain data. With them, `GraphCodec` stores the game's own objects, with their identities and cycles. The
+rest of this comment is about the second.
+
+# Storing
+
+Pickle would do most of this job, but it lets the bytes name any function, and ours come from other players. So a
+codec first builds a `Catalog` of the classes and constants that the game has listed, and bytes can only select
+from that. Each class gets a `Kind`, which reads and sets attributes without running the class's code. Contents
+that are not attributes, such as a list's items, go through a `TypeCodec`.
+
+The writer walks the world breadth-first, and emits one row of values for each object (`format.py`). A row starts
+with the code of its form, which is its class and the names of its attributes. Three things get no ordinary row:
+
+- A constant, such as an enum member or `CARDS[3]`, is stored by name, so that `is` still works after loading.
+- A `transient` attribute, such as an image, is left out.
+- A `static` part, such as a map, goes into a separate section, which is encoded again only after it has changed.
+
+The writer reuses the previous encoding's codes (`Numbering`), so a small change to the world changes few bytes,
+and the caller can send a delta. It stops at the first problem, and a slower walk then explains all of them.
+
+# Restoring
+
+The reader looks up each form in the catalog, creates the objects empty, and links them. It fills sets and dicts
+last, because hashing a key can need complete objects. Finally, it rebuilds the transient attributes.
+
+The reading program may differ from the writing one. Equal shapes show that it does not. Otherwise, attributes are
+matched by name, and a `Resolver` finds the constants. The caller of a new host then restores or migrates the world
+and captures it again, so a `WorkingCopy` and a `LiveWorld` see only bytes of their own shape.
+
+# Invariants
+
+1. The bytes are the world. Objects are only a cache of them, and a new host has nothing else. A `WorkingCopy`
+   relies on this to undo a failed call:
+
+                       restore the bytes              a call begins
+           no objects -------------------> ready ------------------------> changing
+               ^                             ^                              |    |
+               |                             +--- the result is encoded ----+    |
+               +------------------ the call or the encoding raises --------------+
+
+2. What is written can be read. Otherwise, one move would end the game at the next host migration. If the writer
+   cannot be sure, as with an adapter or a custom `__hash__`, the host reads the bytes back before it returns them.
+
+3. Bytes are untrusted. Reading them imports nothing, calls no constructor, and has limits on size, depth and time.
+   Of the game's code, only adapters, `rebuild` functions and the keys' `__hash__` and `__eq__` run.
+
+4. Released bytes keep their meaning. That covers `format.py`, the name and items of each `TypeCodec`, and the
+   record of constants. If an edit makes a save ambiguous, it is refused and left unchanged.
+
+5. Each reader has its own objects. Only constants are shared, and a call that changes one in the world fails.
+
+6. State outside the world is reported. A counter on a class works until the host changes, so nothing would fail
+   while the author is watching. The checks look for such state. They never change what is stored.
+
+# Where things are
+
+Each part imports only those above it:
+
+    failures.py          distinguishes a failure of the game's code from Ctrl+C and cancellation
+    annotated/           converts values to plain data by their annotations
+    notices.py           issues each warning once
+    declarations.py      adapter, transient, stored, static and room_clock, which authors put in `state_types`
+    format.py            the stored format of a graph, and its limits
+    catalog/             what a game can store, and how to look inside its objects
+    model.py             Model, World and SavedWorld
+    constants/           keeps a stored name pointing to the same constant
+    graph/               the writer and the reader
+    advice/              explains why a world cannot be stored
+    environment/         the game's globals and clocks; all patching of its code is here
+    static/              avoids encoding and decoding the parts that have not changed
+    codec.py             WorldCodec
+    annotated_codec.py   its implementation without `state_types`
+    graph_codec.py       its implementation with them, and new_codec
+    observer.py          the points at which checks attach
+    working_copy.py      WorkingCopy
+    live_world.py        LiveWorld
+    checks/              the observers; nothing above imports them
+
+To store another type, add a `TypeCodec` as `catalog/__init__.py` describes. To warn of another mistake, see
+`checks/__init__.py`.
+"""
+
+from failover.worlds.annotated_codec import SharingWarnings
+from failover.worlds.catalog.catalog import is_entry
+from failover.worlds.catalog.type_codecs import value_codec
+from failover.worlds.checks.strict import new_observer
+from failover.worlds.codec import WorldCodec
+from failover.worlds.environment.clocks import show_clock, using_clock
+from failover.worlds.format import FORMS_MAX, STATE_MAX, Unreadable
+from failover.worlds.graph_codec import new_codec
+from failover.worlds.live_world import LiveWorld
+from failover.worlds.model import Model, OnDrop, SavedWorld, World
+from failover.worlds.static.cache import StaticCache
+from failover.worlds.working_copy import WorkingCopy, new_working_copy
+
+__all__ = [
+    "FORMS_MAX",
+    "STATE_MAX",
+    "LiveWorld",
+    "Model",
+    "OnDrop",
+    "SavedWorld",
+    "SharingWarnings",
+    "StaticCache",
+    "Unreadable",
+    "WorkingCopy",
+    "World",
+    "WorldCodec",
+    "is_entry",
+    "new_codec",
+    "new_observer",
+    "new_working_copy",
+    "show_clock",
+    "using_clock",
+    "value_codec",
+]

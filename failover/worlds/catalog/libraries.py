@@ -1,0 +1,111 @@
+"""Recognizes the objects of other libraries, and knows what some of them need. It imports none of them."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from functools import lru_cache
+from pathlib import Path
+
+from failover.worlds.catalog import classes
+from failover.worlds.format import FormName
+
+SPRITE_GROUPS = "_Sprite__g"
+"""The attribute in which a pygame sprite keeps its groups."""
+TOOLKITS = ("networkx", "numpy", "pygame", "pyglet", "pymunk")
+"""Packages that are never a game's model, and so should not be listed as a whole."""
+OPENGL_ADVICE = (
+    "needs an OpenGL context, but a room runs the rules and loads the state in a thread that has none; keep "
+    "positions and image names in plain objects, and create sprites in the drawing code (docs/rooms/libraries.md)"
+)
+PYMUNK_ADVICE = (
+    "keep positions and velocities in plain objects, and build a new Space from them in each tick "
+    "(docs/rooms/libraries.md)"
+)
+
+
+def package_of(cls: type) -> str:
+    """Return the name of the top-level package or module that defines a class."""
+    return str(cls.__module__).partition(".")[0]
+
+
+def is_infrastructure(cls: type) -> bool:
+    """Return whether a class is from this library or the standard one, such as a thread or a socket."""
+    package = package_of(cls)
+    return package == "failover" or (package in sys.stdlib_module_names and package != "types")
+
+
+@lru_cache
+def is_installed(package: str) -> bool:
+    """Return whether an imported package is in a folder such as site-packages."""
+    if package in TOOLKITS:
+        return True
+    module = sys.modules.get(package)
+    locations = getattr(module, "__path__", None) or [getattr(module, "__file__", None)]
+    return any(any(Path(each).parent.glob("*.dist-info")) for each in locations if each)
+
+
+def _extends(cls: type, package: str, *names: str) -> bool:
+    return any(base.__name__ in names and package_of(base) == package for base in cls.__mro__)
+
+
+def is_drawable(cls: type) -> bool:
+    """Return whether a class is one of pyglet's sprites, shapes, labels or models."""
+    return _extends(cls, "pyglet", "Sprite", "ShapeBase", "TextLayout", "Model", "VertexList")
+
+
+def needs_opengl(cls: type) -> bool:
+    """Return whether only a thread with an OpenGL context can create the instances of a class."""
+    return is_drawable(cls) or _extends(cls, "pyglet", "Batch", "Texture", "ShaderProgram", "BaseWindow")
+
+
+def is_physics_space(cls: type) -> bool:
+    """Return whether a class is pymunk's space, which keeps the solver's contacts in native memory."""
+    return _extends(cls, "pymunk", "Space")
+
+
+def is_physics_object(cls: type) -> bool:
+    """Return whether a class is pymunk's space, or something that a space holds."""
+    return _extends(cls, "pymunk", "Space", "Body", "Shape", "Constraint")
+
+
+def is_network_graph(cls: type) -> bool:
+    """Return whether a class is one of networkx's four graphs, and not a subclass."""
+    return package_of(cls) == "networkx" and cls.__name__ in ("Graph", "DiGraph", "MultiGraph", "MultiDiGraph")
+
+
+def is_sprite_group(cls: type) -> bool:
+    """Return whether a class is one of pygame's groups."""
+    return _extends(cls, "pygame", "AbstractGroup")
+
+
+def pygame_conflict(forms: Sequence[FormName]) -> tuple[str, str] | None:
+    """Return a state's edition of pygame and this computer's, if the state holds objects that they cannot share.
+
+    Such a sprite may load without an error, and then lack its `rect` or fail to join a group.
+    """
+    sprite = getattr(sys.modules.get("pygame.sprite"), "Sprite", None)
+    if sprite is None:
+        return None
+    if not getattr(sys.modules.get("pygame"), "IS_CE", False):
+        if not _has_private_rect(sprite) and any(map(_needs_pygame_ce, forms)):
+            return "pygame-ce", "pygame"
+    elif _has_private_rect(sprite) and any(map(_needs_classic_pygame, forms)):
+        return "pygame", "pygame-ce"
+    return None
+
+
+def _has_private_rect(sprite: type) -> bool:
+    return "_Sprite__rect" in classes.declared_attributes(sprite)
+
+
+def _needs_pygame_ce(form: FormName) -> bool:
+    if "pygame.FRect" in (form.name, form.codec):
+        return True
+    if form.name == "pygame.sprite:OrderedUpdates" and not form.is_constant:
+        return "_spritelist" not in form.attributes
+    return "_Sprite__g" in form.attributes and "_Sprite__rect" in form.attributes and "rect" not in form.attributes
+
+
+def _needs_classic_pygame(form: FormName) -> bool:
+    return "_Sprite__g" in form.attributes and "_Sprite__rect" not in (*form.attributes, *form.absent)

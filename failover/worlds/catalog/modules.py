@@ -1,0 +1,78 @@
+"""Finds the modules in which a game's code can keep data, whether or not `state_types` lists them."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator
+from types import FunctionType, ModuleType
+from typing import Any
+
+from failover.worlds.catalog.classes import is_hashable
+from failover.worlds.catalog.libraries import is_installed
+
+MEDIA_PACKAGES = frozenset(("PIL", "arcade", "pygame", "pyglet", "pyxel", "tkinter"))
+_TOOLS = frozenset(("_pytest", "failover", "hypothesis", "numpy", "pandas", "pytest", "scipy", "torch", "trio"))
+"""Large packages that keep none of a game's objects in their globals."""
+
+
+def with_submodules(module: ModuleType) -> list[ModuleType]:
+    """Return a module, and those of its submodules that have been imported."""
+    imported = sys.modules.copy()
+    names = sorted(name for name in imported if name.startswith(f"{module.__name__}."))
+    return [module, *(imported[name] for name in names if getattr(imported[name], "__name__", None) == name)]
+
+
+def holds_no_state(name: object) -> bool:
+    """Return whether the module with this name belongs to Python, or to a library that holds no game's state."""
+    package = _top_level(name)
+    return package in sys.stdlib_module_names or package in MEDIA_PACKAGES or package in _TOOLS
+
+
+def classes_in(module: ModuleType) -> list[type]:
+    """Return the classes that a module defines at its top level."""
+    values = list(vars(module).values())
+    found = [each for each in values if issubclass(type(each), type) and each.__module__ == module.__name__]
+    return list(filter(is_hashable, found))
+
+
+class GameModules:
+    """The modules that are reachable through imports from a game's class and its listed modules and classes."""
+
+    def __init__(self, namespaces: Iterable[Any]) -> None:
+        self.own: dict[str, ModuleType] = {}
+        """The game's own modules, by name. A package counts even if it is installed, if a part of it is listed."""
+        self.libraries: dict[str, ModuleType] = {}
+        """The modules of the installed packages that the game imports directly."""
+        queue = [module for each in namespaces if (module := _module_of(each)) is not None]
+        packages = {_top_level(each.__name__) for each in queue}
+        for module in queue:
+            name = module.__name__
+            if name in self.own or name in self.libraries or holds_no_state(name):
+                continue
+            if _top_level(name) in packages or not is_installed(_top_level(name)):
+                self.own[name] = module
+                queue += _imports(module)
+            else:
+                package = sys.modules.get(_top_level(name), module)
+                self.libraries |= {each.__name__: each for each in with_submodules(package)}
+
+
+def _top_level(name: object) -> str:
+    return str(name).partition(".")[0]
+
+
+def _module_of(value: Any) -> ModuleType | None:
+    """Return a module itself, or the one that defines a function, a class or an instance's class."""
+    if not issubclass(type(value), ModuleType):
+        definition = value if issubclass(type(value), type | FunctionType) else type(value)
+        value = sys.modules.get(str(definition.__module__))
+    return value if type(value) is ModuleType else None  # a subclass may import lazily on any access
+
+
+def _imports(module: ModuleType) -> Iterator[ModuleType]:
+    values = list(vars(module).values())
+    members = [each for cls in classes_in(module) for each in vars(cls).values()]
+    for function in (*values, *members):
+        if type(function) is FunctionType:  # its names include the modules that its body imports
+            values += map(sys.modules.get, function.__code__.co_names)
+    return filter(None, map(_module_of, values))

@@ -1,0 +1,1 @@
+"""Observers that report state which the next host would lack."""

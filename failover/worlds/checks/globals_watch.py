@@ -1,0 +1,170 @@
+"""Notices in tests when the rules change a global variable or a class attribute, which the next host lacks.
+
+A change is an error if it is near the start of a variable of a listed module or class. Any other change is a
+warning, because failover 0.4.0 accepted it.
+"""
+
+from __future__ import annotations
+
+import enum
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from failover import UsageError
+from failover.worlds.advice.suggestions import Suggester
+from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.catalog.modules import GameModules
+from failover.worlds.catalog.namespaces import label_of, namespaces_in, variables
+from failover.worlds.catalog.snapshots import START_VALUES, Snapshot
+from failover.worlds.format import ATOMS
+from failover.worlds.notices import Notices
+
+VALUES_MAX = 20_000
+_TEST_EDITS_MAX = 20
+"""A variable that has changed this often between calls belongs to the test, so only its start is compared."""
+
+
+@dataclass
+class _Variable:
+    whole: Snapshot
+    start: Snapshot | None
+    """None if a change is never an error."""
+    edits: int = 0
+
+
+class _Change(NamedTuple):
+    namespace: Any
+    name: str
+    contents: Snapshot
+    is_error: bool
+
+
+class _Namespace:
+    """The last known contents of the variables of one module or class."""
+
+    def __init__(self, catalog: Catalog, namespace: Any, limit: int) -> None:
+        self._catalog = catalog
+        self._namespace = namespace
+        self._limit = limit
+        self._live = vars(namespace)
+        self._bindings: dict[str, Any] = {}
+        self._variables: dict[str, _Variable] = {}
+        self._mutable: list[Snapshot] = []
+
+    def update(self, *, reports: bool) -> list[_Change]:
+        """Take in the current contents. With `reports`, return what has changed since the last update."""
+        with suppress(Exception):  # a new value's `__eq__` can raise anything
+            if self._live == self._bindings and all(map(Snapshot.is_intact, self._mutable)):
+                return []
+        self._bindings = self._live.copy()
+        previous = self._variables
+        self._variables = {}
+        changes = []
+        for name, value in variables(self._catalog, self._namespace).items():
+            old = previous.get(name)
+            if old is not None and old.whole.root is value and old.whole.is_intact():
+                self._variables[name] = old
+                continue
+            new = self._variables[name] = self._copy(value, old.edits + 1 if old else 0)
+            if reports and (change := self._compare(name, old, new)):
+                changes.append(change)
+        self._mutable = [each.whole for each in self._variables.values() if each.whole.can_change]
+        return changes
+
+    def _copy(self, value: object, edits: int) -> _Variable:
+        catalog = self._catalog
+        limit = self._limit if edits < _TEST_EDITS_MAX else START_VALUES
+        is_storable = type(value) in ATOMS or type(value) in catalog.kinds or issubclass(type(value), enum.Enum)
+        start = None
+        if is_storable and self._namespace in catalog.namespaces:
+            start = Snapshot(catalog, value, START_VALUES)
+        return _Variable(Snapshot(catalog, value, limit, enters_unlisted=True), start, edits)
+
+    def _compare(self, name: str, old: _Variable | None, new: _Variable) -> _Change | None:
+        if new.start is not None and (old is None or old.start is None or old.start.changes(new.start)):
+            return _Change(self._namespace, name, new.whole, is_error=True)
+        is_comparable = new.edits != _TEST_EDITS_MAX
+        if old is None or (is_comparable and old.whole.changes(new.whole)):
+            return _Change(self._namespace, name, new.whole, is_error=False)
+        return None
+
+
+class GlobalsWatch:
+    """Compares the variables of a game's modules, and of the libraries that they import, around each call."""
+
+    def __init__(self, catalog: Catalog, notices: Notices) -> None:
+        self._catalog = catalog
+        self._notices = notices
+        self._namespaces: dict[Any, _Namespace] = {}
+        self._modules = GameModules(())
+        self._module_count = 0
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Surround a call. Raises UsageError or issues a warning if it changes a variable."""
+        self._add_new_modules()
+        for namespace in self._namespaces.values():
+            namespace.update(reports=False)
+        yield
+        changes = [change for each in self._namespaces.values() for change in each.update(reports=True)]
+        changes = [each for each in changes if each.is_error or self._is_state(each)]
+        messages = dict.fromkeys(map(self._explain, changes))
+        if any(each.is_error for each in changes):
+            raise UsageError("\n".join(messages))
+        for message in messages:
+            self._notices.warn(message)
+
+    def _add_new_modules(self) -> None:
+        if len(sys.modules) == self._module_count:
+            return
+        self._module_count = len(sys.modules)
+        modules = self._modules = self._catalog.find_modules()
+        limits = dict.fromkeys(namespaces_in(modules.libraries), START_VALUES)
+        limits |= dict.fromkeys([*self._catalog.namespaces, *namespaces_in(modules.own)], VALUES_MAX)
+        for namespace, limit in limits.items():
+            is_relevant = limit == VALUES_MAX or variables(self._catalog, namespace)
+            if namespace not in self._namespaces and is_relevant:
+                self._namespaces[namespace] = _Namespace(self._catalog, namespace, limit)
+
+    def _is_in_library(self, change: _Change) -> bool:
+        namespace = change.namespace
+        name = namespace.__module__ if isinstance(namespace, type) else namespace.__name__
+        return name in self._modules.libraries
+
+    def _is_state(self, change: _Change) -> bool:
+        """Return False for a source of random numbers, and for a library's caches and statistics."""
+        cls = type(change.contents.root)
+        if cls.__module__ == "random" or cls.__module__.startswith("numpy.random"):
+            return False
+        if self._is_in_library(change):
+            return any(each.kind.cls.__module__ in self._modules.own for each in change.contents.parts)
+        return True
+
+    def _explain(self, change: _Change) -> str:
+        suggest = Suggester(self._catalog.home)
+        owner = suggest.namespace(change.namespace).text
+        if self._is_in_library(change):
+            entry = suggest.stored(change.namespace)
+            return (
+                f"{owner} keeps objects of the game in its own variables, which are not part of the state, so the "
+                f"next host would not have them; add {entry.text} to state_types{entry.imports_note()}"
+            )
+        problem = (
+            f"{label_of(change.namespace, change.name)} has changed, but is not part of the state, so the next "
+            "host would not have it"
+        )
+        if isinstance(change.namespace, type) and issubclass(change.namespace, self._catalog.excluded):
+            return f"{problem}; keep it in the state"  # the game's class cannot name itself in its own body
+        if any(each.owner is change.namespace and change.name in each.names for each in self._catalog.stored):
+            return (
+                f"{label_of(change.namespace, change.name)} is stored, but its original object has changed "
+                "through another reference, such as a default argument; store that too, or use only this name"
+            )
+        entry = suggest.stored(change.namespace, change.name)
+        return (
+            f"{problem}; add {entry.text} to state_types, or if it is only a cache, "
+            f'transient({owner}, "{change.name}"){entry.imports_note()}'
+        )

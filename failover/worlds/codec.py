@@ -1,0 +1,59 @@
+"""The interface that both ways of storing a world share."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from types import ModuleType
+from typing import Any
+
+from failover.worlds.annotated.conversion import Converter
+from failover.worlds.annotated.layouts import Layout
+from failover.worlds.model import Model, OnDrop, SavedWorld, World
+from failover.worlds.static.cache import StaticCache
+
+
+class WorldCodec(ABC):
+    """Converts one program's worlds to bytes and back. Its methods raise Mismatch.
+
+    A codec keeps none of a world's objects, so all rooms and threads of a process can share one.
+    """
+
+    model: Model
+    layout: Layout
+    """Describes the program's types. Store it with a world, so that an edited program can read that."""
+    shape: str
+    """The digest of `layout`. Programs with equal shapes read each other's bytes without fitting them."""
+    converter: Converter
+    """Converts the state by its annotation. With `state_types`, it only reads the saves that predate them."""
+    clocked: Sequence[ModuleType] = ()
+    """The modules that `room_clock` names."""
+    needs_new_format = False
+    """Whether the model has an entry that failover 0.4.0 lacks, and that changes the stored bytes."""
+
+    @abstractmethod
+    def capture(self, world: World) -> bytes:
+        """Encode a world that has no previous version, and check that it can be restored."""
+
+    @abstractmethod
+    def restore(
+        self, saved: SavedWorld, on_drop: OnDrop = lambda path: None, cache: StaticCache | None = None
+    ) -> World:
+        """Return new objects. They share only constants with any others, and the static objects in `cache`."""
+
+    @abstractmethod
+    def migrate(self, saved: SavedWorld, convert: Callable[[Any], Any], on_drop: OnDrop) -> World:
+        """Return a world of an earlier version, after the game's `convert` has fitted its state to this one."""
+
+    @abstractmethod
+    def largest_part(self, world: World) -> str:
+        """Name the part of a world that takes the longest to encode, and the remedy."""
+
+    def record_constants(self, data: bytes) -> bytes:
+        """Return `SavedWorld.constants` for bytes that this program has written."""
+        return b""
+
+    def installed(self, world: World) -> AbstractContextManager[object]:
+        """Give the stored variables a world's values while the game's code runs, and then collect them again."""
+        return nullcontext()

@@ -1,0 +1,308 @@
+"""Stores a world as a graph of the game's own objects. This is what a game with `state_types` uses."""
+
+from __future__ import annotations
+
+import traceback
+import typing
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
+from functools import partial
+from types import UnionType
+from typing import Any
+
+from failover.logs import player_logger
+from failover.worlds.advice.problems import Survey
+from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, thaw
+from failover.worlds.annotated.layouts import Layout
+from failover.worlds.annotated.shapes import combined, wrong
+from failover.worlds.annotated_codec import AnnotatedCodec, earlier_codec
+from failover.worlds.codec import WorldCodec
+from failover.worlds.constants.guard import Constants
+from failover.worlds.constants.identities import Identities, Resolver
+from failover.worlds.declarations import Transient
+from failover.worlds.environment.clocks import install_clock
+from failover.worlds.environment.global_objects import GlobalObjects
+from failover.worlds.environment.variables import StoredVariables
+from failover.worlds.failures import describe, is_interruption
+from failover.worlds.format import (
+    Numbering,
+    is_object_graph,
+    split_sections_untrusted,
+)
+from failover.worlds.graph.assembly import summarize
+from failover.worlds.graph.forms import Form
+from failover.worlds.graph.reader import Incomplete, Loaded, read_untrusted
+from failover.worlds.graph.writer import Written, write
+from failover.worlds.model import Model, OnDrop, SavedWorld, World
+from failover.worlds.notices import Notices
+from failover.worlds.static.advice import StaticAdvice
+from failover.worlds.static.cache import StaticCache
+from failover.worlds.static.writer import StaticWriter
+
+log = player_logger()
+
+
+TRIAL_TIME_SHARE = 0.25
+"""The host must load a state in this share of the time limit, so that slower computers can load it too."""
+TRIAL_OBJECTS_MIN = 50_000
+"""A state with this many objects always gets a trial, because it could come close to that limit."""
+
+
+class GraphCodec(WorldCodec):
+    """Connects the catalog, the writer and the reader.
+
+    Beyond `WorldCodec`, it offers the single steps to `WorkingCopy` and `LiveWorld`, which keep objects between
+    two encodings. Code outside this package does not use those.
+
+    Args:
+        is_test: Whether a `WorkingCopy` acts as if the host changed after every call. Warnings are then Python
+            warnings, and a failed `rebuild` is an error.
+    """
+
+    def __init__(self, model: Model, *, is_test: bool = False) -> None:
+        self.model = model
+        self.is_test = is_test
+        entries = model.entries or ()
+        root = typing.get_origin(model.annotation) or model.annotation
+        is_class = (
+            isinstance(root, type) and root.__module__ not in ("builtins", "typing") and root is not UnionType
+        )
+        is_checkable = is_class and not typing.is_typeddict(root) and not getattr(root, "_is_protocol", False)
+        self._root: Any = root if is_checkable else object
+        self.catalog = model.new_catalog([*entries, root] if is_checkable else entries)
+        self.constants = Constants(self.catalog)
+        self.notices = Notices(is_test=is_test)
+        self.clocked = self.catalog.clocked
+        for module in self.clocked:
+            install_clock(module, self.notices)
+        self.variables = StoredVariables(self.catalog)
+        self.global_objects = GlobalObjects(self.catalog, self.notices)
+        self._identities = Identities(self.catalog, self.global_objects.instances(), self.notices)
+        self._annotated = earlier_codec(model)
+        self.converter = self._annotated.converter
+        digest = self.catalog.digest()
+        self._released_shape = Layout("objects", digest).digest
+        """The shape under failover 0.4.0, which covers the names of constants, but no contents."""
+        self.layout = Layout("objects", digest + self._identities.digest(), self.variables.names)
+        self.shape = self.layout.digest
+        self.needs_new_format = bool(self.variables or self.catalog.statics)
+        self._advice = StaticAdvice(self.catalog, self.notices)
+        self._write_root: Callable[..., Written] = partial(write, self.catalog, self.constants)
+        if self.catalog.statics:
+            self._write_root = StaticWriter(self.catalog, self.constants, None if is_test else self._advice).write
+        self._failed_rebuilds: set[Transient] = set()
+
+    def restore(
+        self, saved: SavedWorld, on_drop: OnDrop = lambda path: None, cache: StaticCache | None = None
+    ) -> World:
+        """Read a graph, or an annotated state from before the game had `state_types`."""
+        if is_object_graph(saved.data) or saved.shape == self.shape:
+            loaded = self.read(saved.data, resolver=self.resolver_for(saved), cache=cache)
+            return self.world_of(loaded, self._dropping(saved, on_drop))
+        if saved.shape != self._annotated.shape and any(each.kind == "any" for each in self.converter.root.walk()):
+            # Without its annotation, a saved dataclass would silently become a dict.
+            raise Mismatch("was saved under other annotations, before the game had state_types", "state")
+        world = self._annotated.restore(saved, on_drop)
+        return self.world_of(self.read(self.write(world, Numbering()).data))
+
+    def capture(self, world: World) -> bytes:
+        """Write a world with new codes and numbers, and read it back."""
+        if self.model.is_live:  # without calls, nothing shows which changes came from drawing code
+            self.constants.accept_changes()
+            data = self.write(world, Numbering()).data
+        else:
+            with self.constants.watching():
+                data = self.write(world, Numbering()).data
+        self.read_trial(data)
+        return data
+
+    def migrate(self, saved: SavedWorld, convert: Callable[[Any], Any], on_drop: OnDrop) -> World:
+        """Pass the stored objects to `convert`, and check that it has supplied their new attributes."""
+        if not is_object_graph(saved.data):
+            world = World(None, self.initial_variables())
+            with self.variables.installed(world):
+                world.state = self._migrate_annotated(saved, convert, on_drop)
+            return world
+        loaded = read_untrusted(self.catalog, saved.data, resolver=self.resolver_for(saved))
+        world = self.world_of(loaded, self._dropping(saved, on_drop))
+        with self.constants.watching():
+            with self.variables.installed(world):
+                world.state = convert(world.state)
+            kept = self.write(world, Numbering()).all_objects
+        unfinished = [each for section in loaded.sections for each in section.unfinished]
+        _check_complete((value, form) for value, form in unfinished if id(value) in kept)
+        return world
+
+    def largest_part(self, world: World) -> str:
+        """Also consider the constants, which each call compares."""
+        return self._advice.largest_part(world, self.constants.largest())
+
+    def record_constants(self, data: bytes) -> bytes:
+        """See `Identities`."""
+        return self._identities.record_for(data)
+
+    def installed(self, world: World) -> AbstractContextManager[object]:
+        """See `StoredVariables`."""
+        return self.variables.installed(world)
+
+    # --- the steps for `WorkingCopy` and `LiveWorld` ---
+
+    def write(self, world: World, previous: Numbering) -> Written:
+        """Encode a world with the `previous` numbering, so that few bytes change. Mismatch lists every problem."""
+        self._check_root(world.state)
+        return self._encode(world, previous)
+
+    def read(
+        self,
+        data: bytes,
+        time_share: float = 1.0,
+        *,
+        resolver: Resolver | None = None,
+        static: Loaded | None = None,
+        cache: StaticCache | None = None,
+    ) -> Loaded:
+        """Decode a graph; see `read_untrusted`. The static objects can come from either `static` or `cache`."""
+        finish: Callable[[Loaded], None] = self.finish
+        if cache is not None:
+            static_data, _ = split_sections_untrusted(data)
+            if static_data:
+                load = partial(read_untrusted, self.catalog, static_data, time_share, finish, resolver)
+                static = cache.get(self.catalog, self._advice, (static_data, resolver), load)
+                finish = partial(cache.finish, self._advice, finish)
+        loaded = read_untrusted(self.catalog, data, time_share, finish, resolver, static)
+        self._check_root(loaded.state)
+        return loaded
+
+    def read_trial(self, data: bytes, cache: StaticCache | None = None, static: Loaded | None = None) -> Loaded:
+        """Decode what this program has just written. Raises Mismatch if a slower computer might be unable to."""
+        return self.read(data, TRIAL_TIME_SHARE, static=static, cache=cache)
+
+    def check_static(self, world: World, written: Written) -> None:
+        """Raise Mismatch for a reference out of a static part. A running match only warns, and is slower."""
+        if written.static is not None:
+            self._advice.check(world)
+
+    def resolver_for(self, saved: SavedWorld) -> Resolver | None:
+        """Return None if the names in a stored state can be taken as they are."""
+        if saved.shape == self.shape or (saved.shape == self._released_shape and not saved.constants):
+            return None
+        return self._identities.resolver_untrusted(saved.constants)
+
+    def world_of(self, loaded: Loaded, on_drop: OnDrop | None = None) -> World:
+        """Fit the variables of a decoded world to those that this program stores."""
+        variables = self.variables.match_untrusted(loaded.variables, on_drop)
+        lacking = self.variables.lacking(variables)
+        if not lacking:
+            return World(loaded.state, variables)
+        if on_drop is None:  # a new version can supply the values in `migrate`
+            self.notices.warn(
+                f"the room was stored without {', '.join(lacking)}, so this program's own values apply; when you "
+                "add stored(...), raise the game's version, so that no earlier program can be the host"
+            )
+        own = self.variables.current()
+        mutable = set(map(id, own.values())) - self.catalog.constants.keys()
+        if all(mutable.isdisjoint(map(id, each.objects)) for each in loaded.sections):
+            return World(loaded.state, self.initial_variables() | variables)
+        # A saved constant has become a stored variable, so both must refer to the same copy.
+        copy = self.read(self.write(World(loaded.state, own | variables), Numbering()).data)
+        return World(copy.state, copy.variables)
+
+    def initial_variables(self) -> dict[str, Any]:
+        """Return a copy of the program's own values of the stored variables."""
+        if not self.variables:
+            return {}
+        data = self._encode(World(None, self.variables.current()), Numbering()).data
+        return read_untrusted(self.catalog, data, finish=self.finish).variables
+
+    def finish(self, loaded: Loaded) -> None:
+        """Check that decoded objects have all their attributes, and rebuild the transient ones."""
+        _check_complete(loaded.unfinished)
+        for value, form in loaded.unfinished:
+            for entry in form.kind.rebuilds:
+                self._rebuild(value, form, entry)
+
+    # --- internals ---
+
+    def _encode(self, world: World, previous: Numbering) -> Written:
+        root = [world.state, world.variables] if self.variables else world.state
+        try:
+            return self._write_root(root, previous, has_variables=bool(self.variables))
+        except Exception as error:
+            roots = {"state": world.state} | world.variables
+            survey = Survey(self.catalog, self.constants, roots)
+            if not survey.problems:
+                problem = error.problem if isinstance(error, Mismatch) else f"cannot be stored: {describe(error)}"
+                raise Mismatch(problem, "state") from None
+        raise combined("state", survey.problems, survey.summary(self.model.name))
+
+    def _migrate_annotated(self, saved: SavedWorld, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
+        converter = self.converter
+        if converter.root.kind == "any":
+            return convert(thaw(decode_untrusted(saved.data)))
+        state = convert(self._annotated.thaw(saved))
+        # Adapting would copy shared objects, so it is only for a result that may still hold plain data.
+        problems = converter.problems(state)
+        may_have_labels = converter.layout.has_positions
+        has_tuples = any(each.kind == "tuple" or each.cls is tuple for each in converter.root.walk())
+        if not problems and not has_tuples:
+            return state
+        if not problems:
+            adapted = converter.adapt(state, on_drop)
+            return state if adapted == state else adapted  # a saved tuple is a list, which the check accepts
+        if all(each.is_about_objects for each in problems) and not may_have_labels:
+            return state
+        try:
+            return converter.adapt(state, on_drop)
+        except Mismatch as error:
+            if error.is_about_objects:
+                return state
+            raise
+
+    def _dropping(self, saved: SavedWorld, on_drop: OnDrop) -> OnDrop | None:
+        """Only a new version may drop a stored variable. With the same one, this program may be out of date."""
+        return on_drop if saved.version < self.model.version else None
+
+    def _check_root(self, state: object) -> None:
+        if not issubclass(type(state), self._root):
+            raise wrong(f"a {self._root.__name__}", state).inside("state")
+
+    def _rebuild(self, value: Any, form: Form, entry: Transient) -> None:
+        """Restore a transient attribute. A missing image on one computer must not make the game unreadable."""
+        assert entry.rebuild is not None
+        try:
+            rebuilt = entry.rebuild(value)
+            if name := form.rebuilt_names.get(entry.name):
+                form.kind.assign(value, name, rebuilt)
+            else:
+                setattr(value, entry.name, rebuilt)
+        except BaseException as error:
+            if is_interruption(error):
+                raise
+            attribute = f"{form.kind.cls.__name__}.{entry.name}"
+            if self.is_test:
+                raise Mismatch(f"cannot be rebuilt: {summarize(error)}", attribute) from error
+            if entry not in self._failed_rebuilds:
+                self._failed_rebuilds.add(entry)
+                frames = "".join(traceback.format_tb(error.__traceback__))
+                log.error("cannot rebuild %s; the room stays open\n%s%s", attribute, frames, summarize(error))
+
+
+def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:
+    lacking = {
+        f"{form.kind.cls.__name__}.{name}"
+        for value, form in objects
+        for name in form.lacking
+        if name not in form.kind.attributes(value)
+    }
+    if lacking:
+        names = ", ".join(sorted(lacking))
+        raise Incomplete(f"lacks {names}; a new attribute needs a default in its class, or a migration", "state")
+
+
+def new_codec(model: Model, *, is_test: bool = False, is_legacy: bool = False) -> WorldCodec:
+    """Return a model's codec. Raises UsageError. `GraphCodec` and `AnnotatedCodec` each explain one flag."""
+    if model.entries is None:
+        return AnnotatedCodec(model, is_legacy=is_legacy)
+    if is_legacy:
+        return earlier_codec(model, is_legacy=True)
+    return GraphCodec(model, is_test=is_test)

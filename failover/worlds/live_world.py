@@ -1,0 +1,128 @@
+"""Stores the world of a server that owns its objects, and that changes them whenever it likes."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from failover.worlds.annotated.conversion import Mismatch
+from failover.worlds.catalog.namespaces import label_of, variables
+from failover.worlds.codec import WorldCodec
+from failover.worlds.format import Numbering
+from failover.worlds.graph.writer import Written
+from failover.worlds.graph_codec import TRIAL_OBJECTS_MIN, GraphCodec
+from failover.worlds.model import World
+from failover.worlds.observer import Observer
+from failover.worlds.static.cache import StaticCache
+
+TRIAL_GROWTH = 1.25
+"""A large world gets another trial load only after it has grown by this factor, instead of in every frame."""
+
+
+class LiveWorld:
+    """Encodes successive versions of the program's state, and reads its stored variables where they are.
+
+    Unlike a `WorkingCopy`, it can undo nothing: after a failed `capture`, the program still has the objects that
+    caused it. Only one thread at a time may use it.
+    """
+
+    def __init__(self, codec: WorldCodec, observer: Observer) -> None:
+        assert isinstance(codec, GraphCodec) and codec.model.is_live
+        self._codec = codec
+        self._observer = observer
+        self.clocked = codec.clocked
+        self._trial_cache = StaticCache(samples=True)
+        self._numbering = Numbering()
+        self._unused_variables: dict[str, Any] = {}
+        """Those that an earlier host has stored, and that this program only passes on."""
+        self._loadable_forms: set[bytes] = set()
+        """The kinds of objects that have passed a trial. Nothing else would load them before the next host."""
+        self._trial_size: float = TRIAL_OBJECTS_MIN
+        self._owner_sizes: list[int] = []
+        self._latest = b""
+        """The encoding of the world that was last captured or restored."""
+        self._latest_stored = b""
+        """The bytes that stand for that world in storage. Loading can reorder a set, which is not a change."""
+
+    def capture(self, state: object) -> bytes:
+        """Encode the program's world. Raises Mismatch if the next host could not load it."""
+        written = self._write(state)
+        self._warn_of_unsaved_variables()
+        if written.data != self._latest:
+            try:
+                if not self._latest:
+                    self._codec.check_static(self._world_of(state), written)
+                self._check_loadable(written)
+            except Mismatch:
+                self._numbering.static = None  # so that the next save checks the static parts again
+                raise
+            self._warn_of_globals(state, written)
+            self._latest = self._latest_stored = written.data
+        reload = partial(self._codec.read_trial, written.data, self._trial_cache)
+        self._observer.on_save(self._world_of(state), written, reload)
+        return self._latest_stored
+
+    def restore(self, data: bytes) -> Any:
+        """Return a new state, and assign the stored variables. `data` must have this program's shape."""
+        loaded = self._codec.read(data)
+        world = self._codec.world_of(loaded)
+        self._unused_variables = self._codec.variables.adopt(world.variables)
+        self._numbering = loaded.numbering
+        self._codec.constants.accept_changes()  # the client made these, or a server whose saves were refused
+        self._latest = data
+        with suppress(Mismatch):  # the next save reports this
+            self._latest = self._write(world.state).data
+        self._latest_stored = data
+        self._observer.on_restore()
+        return world.state
+
+    def largest_part(self, state: object) -> str:
+        """See `WorldCodec.largest_part`."""
+        return self._codec.largest_part(self._world_of(state))
+
+    def _world_of(self, state: object) -> World:
+        return World(state, self._codec.variables.current() | self._unused_variables)
+
+    def _write(self, state: object) -> Written:
+        written = self._codec.write(self._world_of(state), self._numbering)
+        self._numbering = written.numbering
+        return written
+
+    def _check_loadable(self, written: Written) -> None:
+        forms = {form for each in (written, written.static) if each for form in each.numbering.codes}
+        size = len(written.all_objects)
+        if written.is_delicate or size >= self._trial_size or not forms <= self._loadable_forms:
+            self._codec.read_trial(written.data, self._trial_cache)
+            self._loadable_forms.update(forms)
+            self._trial_size = max(self._trial_size, TRIAL_GROWTH * size)
+
+    def _warn_of_unsaved_variables(self) -> None:
+        """A room's tests find these, but no test runs a game's own server."""
+        sizes = [len(vars(each.owner)) for each in self._codec.catalog.stored]
+        if sizes == self._owner_sizes:
+            return
+        self._owner_sizes = sizes
+        for entry in self._codec.catalog.stored:
+            for name in sorted(set(entry.names) - vars(entry.owner).keys()):
+                self._codec.notices.warn(
+                    f"stored(...) names {label_of(entry.owner, name)}, which does not exist; correct the name, or "
+                    "give the variable an initial value"
+                )
+            if entry.names:
+                continue
+            for name in variables(self._codec.catalog, entry.owner):
+                if not name.isupper() and not self._codec.variables.includes(entry.owner, name):
+                    self._codec.notices.warn(
+                        f"{label_of(entry.owner, name)} is not saved, because it did not exist when the game was "
+                        "opened; give it an initial value, or name it in stored(...)"
+                    )
+
+    def _warn_of_globals(self, state: object, written: Written) -> None:
+        """A server often keeps its world in globals, which it assigns after loading. Those need no warning."""
+        parts = [state, *self._codec.variables.current().values()]
+        if type(state) is dict:
+            parts += state.values()
+        elif type(state) is tuple or type(state) is list:
+            parts += state
+        self._codec.global_objects.check(written.all_objects, reassigned=parts)

@@ -1,0 +1,84 @@
+"""The values that cross this package's boundary: what a program declares, and a world before and after storing."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from failover.worlds.annotated.layouts import Layout
+from failover.worlds.annotated.shapes import Mismatch
+from failover.worlds.catalog import libraries
+from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.catalog.type_codecs import TypeCodec
+from failover.worlds.format import FormName, decode_form_untrusted, forms_in_untrusted, is_object_graph
+
+OnDrop = Callable[[str], None]
+"""Receives the path of a stored field that the game no longer has."""
+
+
+@dataclass(frozen=True)
+class Model:
+    """Everything that this package knows about a program."""
+
+    name: str
+    """The class or the function that receives `state_types`, for messages."""
+    home: str = "__main__"
+    """The module that declares `state_types`. Advice is valid source code there, and its imports are followed."""
+    version: int = 1
+    annotation: Any = Any
+    """The type of the state."""
+    entries: Sequence[object] | None = ()
+    """The entries of `state_types`, or None to store the state by its annotation."""
+    type_codecs: Sequence[TypeCodec] = ()
+    """For the caller's own types that a state can hold. All programs that share a world must pass the same."""
+    excluded: tuple[type, ...] = ()
+    """Listing a module does not list the subclasses of these, because they hold rules and not state."""
+    is_live: bool = False
+    """Whether the program owns the objects and changes them at any time; see `LiveWorld`."""
+
+    def new_catalog(self, entries: Sequence[object]) -> Catalog:
+        """Return the catalog that this program has with these entries."""
+        return Catalog(entries, self.home, self.type_codecs, self.excluded)
+
+
+@dataclass
+class World:
+    """A game's state and its stored variables. They are encoded together, because they can share objects."""
+
+    state: Any
+    variables: dict[str, Any] = field(default_factory=dict)
+
+
+class SavedWorld(NamedTuple):
+    """An encoded world, and what a reader must know about the program that wrote it. All of it is untrusted."""
+
+    data: bytes
+    shape: str
+    """The writer's `WorldCodec.shape`."""
+    constants: bytes = b""
+    """The result of the writer's `WorldCodec.record_constants`."""
+    version: int = 1
+    """The writer's `Model.version`."""
+    layout: Layout | None = None
+    """The writer's `WorldCodec.layout`, if that was recorded. It is ignored unless it matches `shape`."""
+    is_legacy: bool = False
+    """Whether failover 0.2.0 wrote it. That release recorded no shape, and required unchanged types."""
+
+    def forms(self) -> set[bytes] | None:
+        """Return a key for each kind of object in the world, or None if it is annotated. Raises Mismatch."""
+        return forms_in_untrusted(self.data) if is_object_graph(self.data) else None
+
+    def has_adapters(self) -> bool:
+        """Return whether restoring the world runs an adapter."""
+        return any(form.codec == "adapter" for form in self._form_names())
+
+    def pygame_conflict(self) -> tuple[str, str] | None:
+        """Return the edition of pygame that the world needs and the installed one, if they differ."""
+        return libraries.pygame_conflict(self._form_names())
+
+    def _form_names(self) -> list[FormName]:
+        with suppress(Mismatch):  # restoring reports this
+            return [decode_form_untrusted(each) for each in self.forms() or ()]
+        return []

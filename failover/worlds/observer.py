@@ -1,0 +1,31 @@
+"""The points at which a check can watch the host's world. The checks themselves are in `checks`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
+
+from failover.worlds.graph.reader import Loaded
+from failover.worlds.graph.writer import Written
+from failover.worlds.model import World
+
+
+class Observer:
+    """Watches nothing. A `WorkingCopy` calls the first three methods, and a `LiveWorld` the last two."""
+
+    def watching_call(self, name: str) -> AbstractContextManager[object]:
+        """Surround a call and the encoding of its result. The stored variables are not installed yet."""
+        return nullcontext()
+
+    def watching_rules(self) -> AbstractContextManager[object]:
+        """Surround only the game's code, inside `watching_call`."""
+        return nullcontext()
+
+    def on_call(self, written: Written, reload: Callable[[], Loaded]) -> None:
+        """Inspect the result of a successful call. `reload` returns the objects that the next host would get."""
+
+    def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
+        """Likewise, for a world that the program has changed by itself."""
+
+    def on_restore(self) -> None:
+        """Note that the program has restored its world, so that the next save does not continue the last one."""

@@ -1,0 +1,11 @@
+"""Implements `static`, which avoids encoding and decoding a large part of a world that has not changed.
+
+The entry is only a hint. The writer compares the static objects each time, so no change is ever lost, and a wrong
+hint only costs time. Comparing is much faster than encoding, because it runs in C.
+
+    change_watch.py   detects quickly whether any of a set of objects has changed
+    marks.py          finds the parts that `static` marks
+    advice.py         explains why a part is not static, or should be
+    writer.py         encodes the static parts only when they have changed
+    cache.py          shares the static parts among one reader's views
+"""

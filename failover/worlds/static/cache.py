@@ -1,0 +1,69 @@
+"""Lets the successive views of one reader share their static objects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import NamedTuple
+
+from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.format import FORMS_MAX
+from failover.worlds.graph.reader import Loaded
+from failover.worlds.static.advice import ChangeRate, StaticAdvice
+from failover.worlds.static.change_watch import ChangeWatch
+
+
+class _Copy(NamedTuple):
+    key: object
+    loaded: Loaded
+    watch: ChangeWatch
+
+
+class StaticCache:
+    """Holds one copy of a static section, until the section or the copy changes.
+
+    Args:
+        samples: Whether each use checks only some of the objects. That suffices for a game loop's drawing code,
+            whose changes affect only its own picture.
+    """
+
+    def __init__(self, *, samples: bool = False) -> None:
+        self._has_changed = ChangeWatch.sample_has_changed if samples else ChangeWatch.has_changed
+        self._copy: _Copy | None = None
+        self._rate = ChangeRate()
+        self._harmless_forms: set[bytes] = set()
+        self._can_share = True
+
+    def get(self, catalog: Catalog, advice: StaticAdvice, key: object, load: Callable[[], Loaded]) -> Loaded:
+        """Return the result of `load`, or an earlier one with the same `key`."""
+        copy = self._copy
+        if copy is not None and copy.key == key:
+            if not self._has_changed(copy.watch):
+                self._rate.record_reuse()
+                return copy.loaded
+            self._has_changed = ChangeWatch.has_changed  # this reader is now known to change its views
+            if self._rate.record_change():
+                advice.warn_of_changed_views(copy.watch.first_changed())
+        self._copy = None
+        loaded = load()
+        if not self._can_share:
+            return loaded
+        with suppress(Exception):  # an adapter's `dump` can fail on this computer, which only prevents sharing
+            self._copy = _Copy(key, loaded, ChangeWatch(catalog, loaded.objects, ignores_caches=True))
+        return loaded
+
+    def finish(self, advice: StaticAdvice, finish: Callable[[Loaded], None], rest: Loaded) -> None:
+        """Call `finish` on the rest of a state. If a `rebuild` writes to the static objects, stop sharing them.
+
+        That check is too slow for every frame, so it runs whenever the state holds a new kind of object.
+        """
+        copy = self._copy
+        forms = rest.numbering.codes.keys()
+        if copy is None or forms <= self._harmless_forms or len(self._harmless_forms) > FORMS_MAX:
+            finish(rest)
+        elif copy.watch.sets_transients(lambda: finish(rest)):
+            self._copy = None
+            self._can_share = False
+            advice.warn_of_rebuilds()
+        else:
+            self._harmless_forms.update(forms)
