@@ -245,7 +245,7 @@ class LocalRoom(Generic[State]):
 
     def _frame(self, me: Player | None = None) -> Frame:
         reader = self._readers.get(me.id) if me else None
-        return Frame(self._schema, self._room, me, reader.cache if reader else None)
+        return reader.frame_of(self._room, me) if reader else Frame(self._schema, self._room, me)
 
     def _set_connected(self, player: Player, is_connected: bool) -> None:
         self._members[player.id] = Presence(player.id, player.name, is_connected)

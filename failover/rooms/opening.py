@@ -203,6 +203,8 @@ def room_options(
         name = target.name
     if target is None and looks_like_code(str(name)):
         log.warning("starting a new game as a player named %s; to join a game, give your name and the code", name)
+    if tryout.is_active():
+        schema = schema.with_sampled_checks()
     return RoomOptions(
         schema=schema,
         target=target,

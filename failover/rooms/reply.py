@@ -26,10 +26,11 @@ class Reply(Future[_T]):
     """The pending result of a call to a `Room`. Most games ignore it, and handle `MoveRejected` events instead.
 
     Use `await reply` in trio or asyncio, and `reply.done()` or `reply.result(timeout)` in other code. Getting the
-    result raises `InvalidMove` if the call was rejected. It also updates `Room.view` to include the move.
+    result raises `InvalidMove` if the call was rejected. It also updates `Room.view` to include the move. If the
+    view needs `stored` variables, reading it then waits for any move that this computer is already running.
     """
 
-    def __init__(self, on_result: Callable[[], None] = lambda: None, worker: Worker | None = None) -> None:
+    def __init__(self, on_result: Callable[[], object] = lambda: None, worker: Worker | None = None) -> None:
         super().__init__()
         self._on_result = on_result
         self._worker = worker

@@ -35,7 +35,7 @@ from failover.rooms.reply import CALLBACK_WORKER, Reply
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.schema import Schema
 from failover.rooms.threads.catch_up import CatchUp
-from failover.worlds import show_clock
+from failover.worlds import VARIABLE_LOCK, show_clock
 from failover.worlds.annotated.conversion import Mismatch
 
 View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
@@ -67,6 +67,9 @@ class Room(Generic[View, Lobby, Live]):
         self._reader = Reader(schema, link.inbox)
         self._unread: deque[RoomEvent] = deque()
         """The events that `events` has polled but not yet yielded."""
+        self._notices: list[RoomEvent] = []
+        """The library's events that are waiting for the frame to advance."""
+        self._polling_thread: int | None = None
         self._interruption = link.connectivity.status
         self._refresh()
 
@@ -77,7 +80,7 @@ class Room(Generic[View, Lobby, Live]):
 
         While a program has not polled for two seconds, the room also prints pauses and splits on standard error.
         If the room's thread is behind, as when the game holds the GIL between frames, this call lets it run for up
-        to 12 ms.
+        to 12 ms. If `view` needs `stored` variables, the host keeps its previous state during a slow move.
 
         Args:
             timeout: If there are no events, wait up to this many seconds for one.
@@ -88,7 +91,7 @@ class Room(Generic[View, Lobby, Live]):
         if change is None or events:
             return events
         with suppress(TimeoutError):
-            change.result(timeout)
+            change.result(min(timeout, threading.TIMEOUT_MAX))
         return self._take_events()
 
     def events(self) -> AsyncIterator[RoomEvent]:
@@ -556,8 +559,12 @@ class Room(Generic[View, Lobby, Live]):
         self._link.notifier.reject(name, reply, InvalidMove(reason))
         return reply
 
-    def _refresh(self, *, is_paced: bool = False, has_paused: bool = False) -> None:
-        """Advance to the latest state, and queue the events that lead to it."""
+    def _refresh(self, *, is_paced: bool = False, has_paused: bool = False, may_defer: bool = False) -> bool:
+        """Advance to the latest state, and queue the events that lead to it. Return False if that was deferred.
+
+        A view that needs the stored variables must wait for a running move. It is therefore computed now, before
+        another move starts. If a slow one is running, a poll defers, but a reply must still show its own move.
+        """
         with self._lock:
             self._interruption = self._link.connectivity.status
             publisher = self._link.publisher
@@ -567,15 +574,32 @@ class Room(Generic[View, Lobby, Live]):
                 latest = publisher.spread(self._reader.serial)
             else:
                 latest = publisher.paced()
-            if latest is not None:
-                self._reader.advance(latest.room, self._link.id, latest.run, latest.serial)
+            if latest is None or latest.serial <= self._reader.serial:
+                return True
+            advance = partial(self._reader.advance, latest.room, self._link.id, latest.run, latest.serial)
+            if not self._reader.needs_variables or threading.get_ident() != self._polling_thread:
+                advance()
+                return True
+            with VARIABLE_LOCK.held_unless_busy(self._link.notifier.wake_reader) as is_held:
+                if may_defer and not is_held:
+                    return False
+                advance()
+                if is_held:
+                    self._frame.compute_view()
+            return True
 
     def _take_events(self, *, is_paced: bool = False, has_paused: bool = False) -> list[RoomEvent]:
         """Only a caller that polls in every frame may be paced, because a held state wakes nothing."""
         with self._lock:
-            notices = self._link.notifier.take_events()
+            self._polling_thread = threading.get_ident()
+            notices = self._notices + self._link.notifier.take_events()
+            self._notices = []
         # The state must be at least as new as the notices.
-        self._refresh(is_paced=is_paced and not notices, has_paused=has_paused)
+        is_open = not self._link.notifier.is_closed
+        if not self._refresh(is_paced=is_paced and not notices, has_paused=has_paused, may_defer=is_open):
+            with self._lock:
+                self._notices[:0] = notices
+            notices = []
         with self._lock:
             events, state_changed = self._reader.take()
         if notices and isinstance(notices[-1], RoomClosed):  # no event may follow this one

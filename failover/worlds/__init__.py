@@ -100,22 +100,25 @@ To store another type, add a `TypeCodec` as `catalog/__init__.py` describes. To 
 from failover.worlds.annotated_codec import SharingWarnings
 from failover.worlds.catalog.catalog import is_entry
 from failover.worlds.catalog.type_codecs import value_codec
-from failover.worlds.checks.strict import new_observer
+from failover.worlds.checks.observers import new_observer
 from failover.worlds.codec import WorldCodec
 from failover.worlds.environment.clocks import show_clock, using_clock
+from failover.worlds.environment.variable_lock import VARIABLE_LOCK
 from failover.worlds.format import FORMS_MAX, STATE_MAX, Unreadable
 from failover.worlds.graph_codec import new_codec
 from failover.worlds.live_world import LiveWorld
 from failover.worlds.model import Model, OnDrop, SavedWorld, World
-from failover.worlds.static.cache import StaticCache
+from failover.worlds.static.cache import ReaderCaches, StaticCache
 from failover.worlds.working_copy import WorkingCopy, new_working_copy
 
 __all__ = [
     "FORMS_MAX",
     "STATE_MAX",
+    "VARIABLE_LOCK",
     "LiveWorld",
     "Model",
     "OnDrop",
+    "ReaderCaches",
     "SavedWorld",
     "SharingWarnings",
     "StaticCache",

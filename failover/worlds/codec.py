@@ -29,6 +29,8 @@ class WorldCodec(ABC):
     """Converts the state by its annotation. With `state_types`, it only reads the saves that predate them."""
     clocked: Sequence[ModuleType] = ()
     """The modules that `room_clock` names."""
+    has_variables = False
+    """Whether `installed` does anything. It then waits for `VARIABLE_LOCK`."""
     needs_new_format = False
     """Whether the model has an entry that failover 0.4.0 lacks, and that changes the stored bytes."""
 

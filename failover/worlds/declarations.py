@@ -103,7 +103,8 @@ def stored(owner: type | ModuleType, /, *names: str) -> object:
 
     Args:
         owner: The class or the module.
-        names: The variables. The default is all that hold data, and are neither uppercase nor transient.
+        names: The variables. The default is all that hold data, and are neither uppercase nor transient. The
+            host then logs a warning if another one changes.
     """
     if not isinstance(owner, type | ModuleType) or not all(isinstance(each, str) for each in names):
         raise UsageError(

@@ -76,6 +76,7 @@ class GraphCodec(WorldCodec):
         for module in self.clocked:
             install_clock(module, self.notices)
         self.variables = StoredVariables(self.catalog)
+        self.has_variables = bool(self.variables)
         self.global_objects = GlobalObjects(self.catalog, self.notices)
         self._identities = Identities(self.catalog, self.global_objects.instances(), self.notices)
         self._annotated = earlier_codec(model)

@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any
 
 from failover.worlds.annotated.conversion import Mismatch
-from failover.worlds.catalog.namespaces import label_of, variables
 from failover.worlds.codec import WorldCodec
 from failover.worlds.format import Numbering
 from failover.worlds.graph.writer import Written
@@ -39,7 +38,6 @@ class LiveWorld:
         self._loadable_forms: set[bytes] = set()
         """The kinds of objects that have passed a trial. Nothing else would load them before the next host."""
         self._trial_size: float = TRIAL_OBJECTS_MIN
-        self._owner_sizes: list[int] = []
         self._latest = b""
         """The encoding of the world that was last captured or restored."""
         self._latest_stored = b""
@@ -47,12 +45,13 @@ class LiveWorld:
 
     def capture(self, state: object) -> bytes:
         """Encode the program's world. Raises Mismatch if the next host could not load it."""
-        written = self._write(state)
-        self._warn_of_unsaved_variables()
+        world = self._world_of(state)
+        written = self._write(world)
+        self._warn_of_missing_variables(world)
         if written.data != self._latest:
             try:
                 if not self._latest:
-                    self._codec.check_static(self._world_of(state), written)
+                    self._codec.check_static(world, written)
                 self._check_loadable(written)
             except Mismatch:
                 self._numbering.static = None  # so that the next save checks the static parts again
@@ -60,7 +59,7 @@ class LiveWorld:
             self._warn_of_globals(state, written)
             self._latest = self._latest_stored = written.data
         reload = partial(self._codec.read_trial, written.data, self._trial_cache)
-        self._observer.on_save(self._world_of(state), written, reload)
+        self._observer.on_save(world, written, reload)
         return self._latest_stored
 
     def restore(self, data: bytes) -> Any:
@@ -72,7 +71,7 @@ class LiveWorld:
         self._codec.constants.accept_changes()  # the client made these, or a server whose saves were refused
         self._latest = data
         with suppress(Mismatch):  # the next save reports this
-            self._latest = self._write(world.state).data
+            self._latest = self._write(self._world_of(world.state)).data
         self._latest_stored = data
         self._observer.on_restore()
         return world.state
@@ -84,8 +83,8 @@ class LiveWorld:
     def _world_of(self, state: object) -> World:
         return World(state, self._codec.variables.current() | self._unused_variables)
 
-    def _write(self, state: object) -> Written:
-        written = self._codec.write(self._world_of(state), self._numbering)
+    def _write(self, world: World) -> Written:
+        written = self._codec.write(world, self._numbering)
         self._numbering = written.numbering
         return written
 
@@ -97,26 +96,14 @@ class LiveWorld:
             self._loadable_forms.update(forms)
             self._trial_size = max(self._trial_size, TRIAL_GROWTH * size)
 
-    def _warn_of_unsaved_variables(self) -> None:
-        """A room's tests find these, but no test runs a game's own server."""
-        sizes = [len(vars(each.owner)) for each in self._codec.catalog.stored]
-        if sizes == self._owner_sizes:
-            return
-        self._owner_sizes = sizes
-        for entry in self._codec.catalog.stored:
-            for name in sorted(set(entry.names) - vars(entry.owner).keys()):
+    def _warn_of_missing_variables(self, world: World) -> None:
+        """In a room, `setup` may create a variable. A server has created them all by its first save."""
+        for name in self._codec.variables.names:
+            if name not in world.variables:
                 self._codec.notices.warn(
-                    f"stored(...) names {label_of(entry.owner, name)}, which does not exist; correct the name, or "
-                    "give the variable an initial value"
+                    f"stored(...) names {name}, which does not exist; correct the name, or give the variable an "
+                    "initial value"
                 )
-            if entry.names:
-                continue
-            for name in variables(self._codec.catalog, entry.owner):
-                if not name.isupper() and not self._codec.variables.includes(entry.owner, name):
-                    self._codec.notices.warn(
-                        f"{label_of(entry.owner, name)} is not saved, because it did not exist when the game was "
-                        "opened; give it an initial value, or name it in stored(...)"
-                    )
 
     def _warn_of_globals(self, state: object, written: Written) -> None:
         """A server often keeps its world in globals, which it assigns after loading. Those need no warning."""

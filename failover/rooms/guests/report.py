@@ -19,8 +19,8 @@ from failover.rooms.rules.actions import Input, Offer, lobby_offers, match_offer
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.saved_types import saved_types
-from failover.rooms.rules.schema import Schema
-from failover.worlds import StaticCache
+from failover.rooms.rules.schema import PEOPLE_MAX, Schema
+from failover.worlds import ReaderCaches, StaticCache
 from failover.worlds.annotated.conversion import Mismatch, encode
 from failover.worlds.failures import is_interruption
 
@@ -33,7 +33,7 @@ class Reporter:
         self._schema = schema
         self._game = schema.game
         self.title = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(schema.game).__name__)
-        self._cache = StaticCache()
+        self._caches = ReaderCaches(PEOPLE_MAX)
         self._revision = -1
         self._encoded_game = b""
         self._shared = ""
@@ -110,11 +110,14 @@ class Reporter:
             "seat": None if guest.is_spectator else guest.seat,
             "number": room.guests[guest.id].number,
             "view": self._guarded(
-                view, lambda: to_json(Frame(self._schema, room, guest, self._cache).view), problems
+                view, lambda: to_json(Frame(self._schema, room, guest, self._cache_of(guest)).view), problems
             ),
             "actions": self._guarded(actions, lambda: self._actions(room, guest), problems) or [],
             "notice": public_reason(next(iter(problems), room.refusals.get(guest.id) or room.start_refusal)),
         }
+
+    def _cache_of(self, guest: Player) -> StaticCache:
+        return self._caches.of((guest.id, guest.seat))
 
     def _guarded(self, name: str, source: Callable[[], object], problems: list[str] | None = None) -> object:
         """Return the result of `source`. If it fails, report that once, and let the rest of the report go out."""
@@ -131,7 +134,7 @@ class Reporter:
             return None
 
     def _actions(self, room: RoomState, guest: Player) -> list[dict[str, Any]]:
-        offers = match_offers(self._schema, room, guest, self._cache)
+        offers = match_offers(self._schema, room, guest, self._cache_of(guest))
         offered = {each.move for each in offers}
         offers += [each for each in lobby_offers(self._schema, room) if each.move not in offered]
         return list(map(_describe, offers))

@@ -22,8 +22,8 @@ from failover.rooms.protocol.streamed import StreamedStates
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.actions import match_offers, random_call
 from failover.rooms.rules.calls import OnBug
-from failover.rooms.rules.schema import Schema
-from failover.worlds import StaticCache
+from failover.rooms.rules.schema import PEOPLE_MAX, Schema
+from failover.worlds import ReaderCaches, StaticCache
 from failover.worlds.annotated.conversion import Mismatch
 from failover.worlds.failures import is_interruption, leaves, message_of
 
@@ -142,12 +142,12 @@ class _MatchHost:
         self._streamed = streamed
         self._draws = itertools.count()
         # A turn-based bot may try out moves on several copies at once, and has the time to load each one whole.
-        self._cache = StaticCache() if schema.tick_rates else None
+        self._caches = ReaderCaches(PEOPLE_MAX + 1) if schema.tick_rates else None
 
     @property
     def state(self) -> Any:
         room = self._streamed.shown_room(self._host.state.room)
-        return self._schema.load_world(room, cache=self._cache).state
+        return self._schema.load_world(room, cache=self._cache_of(None)).state
 
     @property
     def players(self) -> tuple[Player, ...]:
@@ -179,10 +179,13 @@ class _MatchHost:
 
     async def send_random(self, seat: int) -> bool:
         room = self._streamed.shown_room(self._host.state.room)
-        offers = match_offers(self._schema, room, room.players[seat], self._cache)
+        offers = match_offers(self._schema, room, room.players[seat], self._cache_of(seat))
         if not offers:
             await trio.lowlevel.checkpoint()
             return False
         method, arguments = random_call(offers, RoomRandom(self._host.epoch, next(self._draws), "bot", room.time))
         await self.send(seat, method, **arguments)
         return True
+
+    def _cache_of(self, seat: int | None) -> StaticCache | None:
+        return None if self._caches is None else self._caches.of(seat)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
@@ -24,7 +25,7 @@ from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.state import FAILURE, SEAT_MOVED, Emitted, RoomState
 from failover.rooms.rules.migration import load_for_player
 from failover.rooms.rules.schema import Schema
-from failover.worlds import StaticCache
+from failover.worlds import ReaderCaches, StaticCache
 from failover.worlds.annotated.conversion import Mismatch
 
 log = player_logger()
@@ -56,6 +57,11 @@ class Frame:
                 return game.spectator_view(state)
             return game.view(state, self.me)
 
+    def compute_view(self) -> None:
+        """Compute `view` ahead of its first use."""
+        with suppress(Exception):  # reading it raises this again, in the place where the program expects that
+            _ = self.view
+
     @cached_property
     def lobby(self) -> Any:
         """A copy of the lobby, or None if the game has none."""
@@ -83,7 +89,9 @@ class Reader:
         self._schema = schema
         self._inbox = inbox
         self.frame = Frame(schema, RoomState(), None)
-        self.cache = StaticCache(samples=bool(schema.tick_rates) and _shows_whole_state(schema.game))
+        self._caches = ReaderCaches(1, samples=bool(schema.tick_rates) and _shows_whole_state(schema.game))
+        self.needs_variables = schema.codec.has_variables and not _shows_whole_state(schema.game)
+        """Whether computing a view must wait for any move that is running in this process."""
         self.run = 0
         self.serial = 0
         self._events: deque[tuple[int, RoomEvent]] = deque(maxlen=EVENTS_MAX)
@@ -103,9 +111,13 @@ class Reader:
             if isinstance(event, PhaseChanged):
                 stage = 2 * room.match if event.phase == "playing" else stage | 1
             self._events.append((stage if isinstance(event, PhaseChanged) else 0, event))
-        self.frame = Frame(self._schema, room, room.find(me), self.cache)
+        self.frame = self.frame_of(room, room.find(me))
         self.run = run
         self._has_changed = True
+
+    def frame_of(self, room: RoomState, me: Player | None) -> Frame:
+        """Return a frame that shares its static objects with this player's other frames in the same seat."""
+        return Frame(self._schema, room, me, self._caches.of(me and me.seat))
 
     def take(self) -> tuple[list[RoomEvent], list[StateChanged]]:
         """Return the events since the last call, and separately a `StateChanged` if the frame has advanced."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import enum
 import functools
@@ -207,6 +208,12 @@ class Schema:
     def strict(self) -> Schema:
         """The schema for tests, which checks more if the game has `state_types`."""
         return self if self.codec.model.entries is None else Schema(type(self.game), is_strict=True)
+
+    def with_sampled_checks(self) -> Schema:
+        """Return a copy for one room under `failover try`, which warns of the mistakes that a test would find."""
+        schema = copy.copy(self)
+        schema.observer = new_observer(self.codec, samples=True)
+        return schema
 
     def qualified(self, name: str) -> str:
         """Return the name of one of the game's methods, with its class."""

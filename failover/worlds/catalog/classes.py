@@ -145,6 +145,11 @@ def has_default(cls: type, name: str) -> bool:
     return defined is not MISSING and type(defined) is not types.MemberDescriptorType
 
 
+def has_cached_property(cls: type) -> bool:
+    """Return whether a class or any of its bases has a `cached_property`."""
+    return any(isinstance(each, functools.cached_property) for base in cls.__mro__ for each in vars(base).values())
+
+
 def _assigned_to_self(function: object) -> Iterator[str]:
     """Yield the `name` of each `self.name = ...`. A packed game has no source, so this reads the bytecode."""
     if not isinstance(function, types.FunctionType) or not function.__code__.co_argcount:

@@ -13,21 +13,30 @@ from failover.worlds.catalog.snapshots import inspected_kind
 from failover.worlds.format import ATOMS
 
 
-def variables(catalog: Catalog, namespace: Any) -> dict[str, Any]:
-    """Return the variables of a module or a class that can hold state. Functions and transients cannot."""
+def all_variables(catalog: Catalog, namespace: Any) -> dict[str, Any]:
+    """Return everything that a module or a class defines, except for transients and Python's own names."""
     if isinstance(namespace, enum.EnumType):
         return {}
     owners = namespace.__mro__ if isinstance(namespace, type) else [namespace]
     ignored = {each.name for each in catalog.transients if each.owner in owners}
-    found = {}
-    for name, value in list(vars(namespace).items()):
-        cls: type = type(value)
-        if type(name) is not str or not classes.is_hashable(cls):
-            continue
-        is_data = cls in ATOMS or issubclass(cls, enum.Enum) or inspected_kind(catalog, cls) is not None
-        if is_data and cls is not MethodType and not classes.is_dunder(name) and name not in ignored:
-            found[name] = value
-    return found
+    return {
+        name: value
+        for name, value in list(vars(namespace).items())
+        if type(name) is str and not classes.is_dunder(name) and name not in ignored
+    }
+
+
+def variables(catalog: Catalog, namespace: Any) -> dict[str, Any]:
+    """Return only the variables that hold data."""
+    return {name: value for name, value in all_variables(catalog, namespace).items() if is_data(catalog, value)}
+
+
+def is_data(catalog: Catalog, value: object) -> bool:
+    """Return whether a value can be inspected, unlike a function, a socket or an iterator."""
+    cls: type = type(value)
+    if not classes.is_hashable(cls) or cls is MethodType:
+        return False
+    return cls in ATOMS or issubclass(cls, enum.Enum) or inspected_kind(catalog, cls) is not None
 
 
 def namespaces_in(modules: dict[str, ModuleType]) -> list[Any]:

@@ -1,1 +1,20 @@
-"""Observers that report state which the next host would lack."""
+"""Observers that report state which the next host would lack, each with the entry that fixes it.
+
+The checks cost more than a running game can spare, so there are three sets of them, all in `observers.py`:
+
+    BasicChecks     in every game                only `skipped.py`; it logs a warning
+    SampledChecks   under `failover try`         all checks, on some of the calls or saves; they log warnings
+    StrictChecks    in LocalRoom and simulate    all checks, on every call; a certain loss is an error
+
+    skipped.py         the variables that `stored(module)` leaves out
+    game_code.py       finds out which of the game's functions have run, and which variables they use
+    globals_watch.py   changes to globals and class attributes
+    clock_watch.py     readings of the system's clock
+    audit.py           what adapters and transients hide
+    shared_memory.py   objects that share their storage
+    observers.py       decides when each check runs
+
+A new check gets a module here, and reports through `Notices`. If it only inspects the encoded objects, call it
+from `_WorldChecks.inspect`, which both of the larger sets use. It must change nothing, and must only warn, because
+released programs have to keep working.
+"""

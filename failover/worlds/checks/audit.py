@@ -1,4 +1,4 @@
-"""Checks, in tests, the parts of a state that adapters and transients hide from the writer.
+"""Checks the parts of a state that adapters and transients hide from the writer.
 
 A test continues with reloaded objects after every call, in the test's own thread. A real host keeps its objects,
 in the room's thread. Comparing each object with its reloaded copy shows where the two would behave differently.
@@ -10,7 +10,7 @@ import math
 import sys
 import types
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
 from itertools import islice
@@ -22,6 +22,8 @@ from failover.worlds.catalog import classes, libraries
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.kinds import Kind
 from failover.worlds.format import ATOMS
+from failover.worlds.graph.reader import Loaded
+from failover.worlds.graph.writer import Written
 from failover.worlds.notices import Notices
 
 _VALUES_MAX = 1_000
@@ -34,19 +36,28 @@ _Copies = dict[int, Any]
 
 
 class Audit:
-    """Warns once about each cause."""
+    """Warns once about each cause. See `Model.is_live`."""
 
-    def __init__(self, catalog: Catalog, notices: Notices) -> None:
+    def __init__(self, catalog: Catalog, notices: Notices, *, is_live: bool) -> None:
+        self._is_live = is_live
         self._catalog = catalog
         self._suggest = Suggester(catalog.home)
         self._hiding = {cls: kind for cls, kind in catalog.kinds.items() if _is_adapted(kind) or kind.transients}
         self._views: dict[type, Kind] = {}
         self._warn = notices.warn
 
-    def check(self, written: dict[int, Any], reloaded: Sequence[Any]) -> None:
-        """Compare the objects of a state with their copies, both in the order of their rows. Raises Mismatch."""
-        if not self._hiding:
+    def check(self, written: Written, reload: Callable[[], Loaded]) -> None:
+        """Compare the objects of a state with their reloaded copies. Raises Mismatch."""
+        hiding = self._hiding.keys() & map(type, written.all_objects.values())
+        if not any(_is_adapted(self._hiding[cls]) or self._has_library_checks() for cls in hiding):
             return
+        loaded = reload()
+        if written.static is not None and loaded.static is not None:
+            self._check_section(written.static.objects, loaded.static.objects)
+        self._check_section(written.objects, loaded.objects)
+
+    def _check_section(self, written: dict[int, Any], reloaded: Sequence[Any]) -> None:
+        """Both are in the order of their rows."""
         copies = dict(zip(written, reloaded, strict=True))
         stored = {*written, *map(id, reloaded)}
         for key, value in written.items():
@@ -54,10 +65,14 @@ class Audit:
             copy = copies[key]
             if kind is None or copy is value:  # a constant, or an object from a cache
                 continue
-            if "pyglet" in sys.modules or "pymunk" in sys.modules:
+            if self._has_library_checks():
                 self._check_libraries(kind, value, copy, stored)
             if _is_adapted(kind):
                 self._check_adapter(value, copy, copies)
+
+    def _has_library_checks(self) -> bool:
+        """They concern a room's thread and its reloads. A server loads once, in the program's own thread."""
+        return not self._is_live and ("pyglet" in sys.modules or "pymunk" in sys.modules)
 
     def _check_libraries(self, kind: Kind, value: Any, copy: Any, stored: set[int]) -> None:
         owner = kind.cls.__name__
@@ -109,8 +124,8 @@ class Audit:
         for name in lost:
             view = self._view(type(value))
             self._warn(
-                f"the adapter for {view.name} does not restore {view.name}.{name}, so a test loses it after "
-                "every call, and a room after a rejected move or a host migration; store it in dump and load, "
+                f"the adapter for {view.name} does not restore {view.name}.{name}, so it is lost whenever the "
+                "state is loaded, as after a host migration; store it in dump and load, "
                 f"or if it is not state, add {self._suggest.transient(view, name).text} to state_types"
             )
 

@@ -1,14 +1,14 @@
-"""Notices in tests when the rules change a global variable or a class attribute, which the next host lacks.
+"""Notices when the rules change a global variable or a class attribute, which the next host lacks.
 
-A change is an error if it is near the start of a variable of a listed module or class. Any other change is a
-warning, because failover 0.4.0 accepted it.
+In a test, a change is an error if it is near the start of a variable of a listed module or class. Any other
+change is a warning, because failover 0.4.0 accepted it.
 """
 
 from __future__ import annotations
 
 import enum
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -16,13 +16,16 @@ from typing import Any, NamedTuple
 from failover import UsageError
 from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.catalog.libraries import package_of
 from failover.worlds.catalog.modules import GameModules
 from failover.worlds.catalog.namespaces import label_of, namespaces_in, variables
 from failover.worlds.catalog.snapshots import START_VALUES, Snapshot
+from failover.worlds.checks.game_code import Code
+from failover.worlds.checks.skipped import is_random_source
 from failover.worlds.format import ATOMS
 from failover.worlds.notices import Notices
 
-VALUES_MAX = 20_000
+_CONNECTION_PACKAGES = ("asyncio", "socket", "ssl", "threading", "trio", "websockets")
 _TEST_EDITS_MAX = 20
 """A variable that has changed this often between calls belongs to the test, so only its start is compared."""
 
@@ -35,11 +38,27 @@ class _Variable:
     edits: int = 0
 
 
-class _Change(NamedTuple):
+class Change(NamedTuple):
+    """A variable that has changed, with its new contents."""
+
     namespace: Any
     name: str
     contents: Snapshot
     is_error: bool
+
+    def is_used_by(self, functions: Iterable[Code]) -> bool:
+        """Return whether any of these functions could have made the change."""
+        for code in functions:
+            if code.mentions(self.namespace, self.name):
+                return True
+            if self.contents.can_change and code.uses_object(self.contents.root):
+                return True
+        return False
+
+    def holds_connections(self) -> bool:
+        """Return whether the variable holds sockets or the like, which no other host could use."""
+        values = [each for part in self.contents.parts for each in (*part.attributes.values(), *part.items)]
+        return any(package_of(type(each)) in _CONNECTION_PACKAGES for each in values)
 
 
 class _Namespace:
@@ -54,23 +73,25 @@ class _Namespace:
         self._variables: dict[str, _Variable] = {}
         self._mutable: list[Snapshot] = []
 
-    def update(self, *, reports: bool) -> list[_Change]:
+    def update(self, *, reports: bool) -> list[Change]:
         """Take in the current contents. With `reports`, return what has changed since the last update."""
         with suppress(Exception):  # a new value's `__eq__` can raise anything
             if self._live == self._bindings and all(map(Snapshot.is_intact, self._mutable)):
                 return []
-        self._bindings = self._live.copy()
-        previous = self._variables
-        self._variables = {}
+        bindings = self._live.copy()
+        current = {}
         changes = []
         for name, value in variables(self._catalog, self._namespace).items():
-            old = previous.get(name)
+            old = self._variables.get(name)
             if old is not None and old.whole.root is value and old.whole.is_intact():
-                self._variables[name] = old
+                current[name] = old
                 continue
-            new = self._variables[name] = self._copy(value, old.edits + 1 if old else 0)
+            new = current[name] = self._copy(value, old.edits + 1 if old else 0)
             if reports and (change := self._compare(name, old, new)):
                 changes.append(change)
+        # Only now, because another thread can make the loop fail, and the rest would then count as new.
+        self._bindings = bindings
+        self._variables = current
         self._mutable = [each.whole for each in self._variables.values() if each.whole.can_change]
         return changes
 
@@ -83,19 +104,20 @@ class _Namespace:
             start = Snapshot(catalog, value, START_VALUES)
         return _Variable(Snapshot(catalog, value, limit, enters_unlisted=True), start, edits)
 
-    def _compare(self, name: str, old: _Variable | None, new: _Variable) -> _Change | None:
+    def _compare(self, name: str, old: _Variable | None, new: _Variable) -> Change | None:
         if new.start is not None and (old is None or old.start is None or old.start.changes(new.start)):
-            return _Change(self._namespace, name, new.whole, is_error=True)
+            return Change(self._namespace, name, new.whole, is_error=True)
         is_comparable = new.edits != _TEST_EDITS_MAX
         if old is None or (is_comparable and old.whole.changes(new.whole)):
-            return _Change(self._namespace, name, new.whole, is_error=False)
+            return Change(self._namespace, name, new.whole, is_error=False)
         return None
 
 
 class GlobalsWatch:
     """Compares the variables of a game's modules, and of the libraries that they import, around each call."""
 
-    def __init__(self, catalog: Catalog, notices: Notices) -> None:
+    def __init__(self, catalog: Catalog, notices: Notices, values_max: int) -> None:
+        self._values_max = values_max
         self._catalog = catalog
         self._notices = notices
         self._namespaces: dict[Any, _Namespace] = {}
@@ -104,46 +126,29 @@ class GlobalsWatch:
 
     @contextmanager
     def watching(self) -> Iterator[None]:
-        """Surround a call. Raises UsageError or issues a warning if it changes a variable."""
-        self._add_new_modules()
-        for namespace in self._namespaces.values():
-            namespace.update(reports=False)
+        """Surround a call in a test. Raises UsageError or issues a warning if it changes a variable."""
+        self.refresh()
         yield
-        changes = [change for each in self._namespaces.values() for change in each.update(reports=True)]
-        changes = [each for each in changes if each.is_error or self._is_state(each)]
-        messages = dict.fromkeys(map(self._explain, changes))
+        changes = self.changes()
+        messages = dict.fromkeys(map(self.explain, changes))
         if any(each.is_error for each in changes):
             raise UsageError("\n".join(messages))
         for message in messages:
             self._notices.warn(message)
 
-    def _add_new_modules(self) -> None:
-        if len(sys.modules) == self._module_count:
-            return
-        self._module_count = len(sys.modules)
-        modules = self._modules = self._catalog.find_modules()
-        limits = dict.fromkeys(namespaces_in(modules.libraries), START_VALUES)
-        limits |= dict.fromkeys([*self._catalog.namespaces, *namespaces_in(modules.own)], VALUES_MAX)
-        for namespace, limit in limits.items():
-            is_relevant = limit == VALUES_MAX or variables(self._catalog, namespace)
-            if namespace not in self._namespaces and is_relevant:
-                self._namespaces[namespace] = _Namespace(self._catalog, namespace, limit)
+    def refresh(self) -> None:
+        """Accept the variables' current contents."""
+        self._add_new_modules()
+        for namespace in self._namespaces.values():
+            namespace.update(reports=False)
 
-    def _is_in_library(self, change: _Change) -> bool:
-        namespace = change.namespace
-        name = namespace.__module__ if isinstance(namespace, type) else namespace.__name__
-        return name in self._modules.libraries
+    def changes(self) -> list[Change]:
+        """Return the changes since the last call of this method or of `refresh`."""
+        changes = [change for each in self._namespaces.values() for change in each.update(reports=True)]
+        return [each for each in changes if each.is_error or self._is_state(each)]
 
-    def _is_state(self, change: _Change) -> bool:
-        """Return False for a source of random numbers, and for a library's caches and statistics."""
-        cls = type(change.contents.root)
-        if cls.__module__ == "random" or cls.__module__.startswith("numpy.random"):
-            return False
-        if self._is_in_library(change):
-            return any(each.kind.cls.__module__ in self._modules.own for each in change.contents.parts)
-        return True
-
-    def _explain(self, change: _Change) -> str:
+    def explain(self, change: Change) -> str:
+        """Return the message for a change, with the entry to add."""
         suggest = Suggester(self._catalog.home)
         owner = suggest.namespace(change.namespace).text
         if self._is_in_library(change):
@@ -168,3 +173,28 @@ class GlobalsWatch:
             f"{problem}; add {entry.text} to state_types, or if it is only a cache, "
             f'transient({owner}, "{change.name}"){entry.imports_note()}'
         )
+
+    def _add_new_modules(self) -> None:
+        if len(sys.modules) == self._module_count:
+            return
+        self._module_count = len(sys.modules)
+        modules = self._modules = self._catalog.find_modules()
+        limits = dict.fromkeys(namespaces_in(modules.libraries), START_VALUES)
+        limits |= dict.fromkeys([*self._catalog.namespaces, *namespaces_in(modules.own)], self._values_max)
+        for namespace, limit in limits.items():
+            is_relevant = limit == self._values_max or variables(self._catalog, namespace)
+            if namespace not in self._namespaces and is_relevant:
+                self._namespaces[namespace] = _Namespace(self._catalog, namespace, limit)
+
+    def _is_in_library(self, change: Change) -> bool:
+        namespace = change.namespace
+        name = namespace.__module__ if isinstance(namespace, type) else namespace.__name__
+        return name in self._modules.libraries
+
+    def _is_state(self, change: Change) -> bool:
+        """Return False for a source of random numbers, and for a library's caches and statistics."""
+        if is_random_source(type(change.contents.root)):
+            return False
+        if self._is_in_library(change):
+            return any(each.kind.cls.__module__ in self._modules.own for each in change.contents.parts)
+        return True

@@ -1,7 +1,16 @@
-"""Implements `room_clock`: replaces the clocks that a module has imported with the room's clock."""
+"""Implements `room_clock`: replaces the clocks that a module has imported with the room's clock.
+
+The real `time` module is untouched. Only the game's own references to it change, for good, to stand-ins that
+choose a clock on each reading: that of the current call, which is a context variable and so belongs to one thread,
+or else that of the room which the program last read, or else the system's.
+
+Replacing references can never be complete. Those that are visible but out of reach get a warning here, and
+`checks/clock_watch.py` notices the others when they are used.
+"""
 
 from __future__ import annotations
 
+import dataclasses
 import datetime
 import sys
 import time
@@ -13,10 +22,16 @@ from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
 from failover import UsageError
+from failover.worlds.catalog.classes import fields_of
 from failover.worlds.catalog.modules import classes_in, with_submodules
 from failover.worlds.notices import Notices
 
 Clock = Callable[[], float]
+
+UNPATCHED_ADVICE = (
+    "room_clock cannot replace a clock that is imported lazily or inside a function, or that an object has "
+    "captured; import it at the top of the module, and look it up on each call, as in `lambda: time.time()`"
+)
 
 _YEAR_S = 365 * 86_400
 _ORIGIN = datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)
@@ -51,6 +66,8 @@ def install_clock(package: ModuleType, notices: Notices) -> None:
             _patched.add(module)
         namespaces: list[Any] = [module, *classes_in(module)]
         for namespace in namespaces:
+            for name in _unreachable_clocks(namespace, replacements):
+                notices.warn(f"{namespace.__name__}.{name} uses the system's clock, because {UNPATCHED_ADVICE}")
             for name, value in list(vars(namespace).items()):
                 target = value.__func__ if type(value) in (staticmethod, classmethod) else value
                 if (replacement := replacements.get(id(target))) is not None:
@@ -65,7 +82,7 @@ def install_clock(package: ModuleType, notices: Notices) -> None:
     if not any(each in _patched for each in modules):
         raise UsageError(
             f"room_clock({package.__name__}) found no clock to replace; pass the module that reads the time, "
-            "which must import time, datetime or pygame at its top"
+            "which must import time, datetime or pygame at its top, and not lazily"
         )
 
 
@@ -76,6 +93,30 @@ def warn_of_saved_times(values: list[Any], notices: Notices) -> None:
             "the state holds a reading of time.time(), but room_clock starts near zero; if the room was saved "
             "without that entry, convert such readings in migrate, where the model has the room's clock"
         )
+
+
+def is_room_moment(value: object) -> bool:
+    """Return whether a value looks like a result of the replaced `datetime.now()`, which has no time zone."""
+    return type(value) is datetime.datetime and value.tzinfo is None and value.year == _ORIGIN.year
+
+
+def _unreachable_clocks(namespace: Any, replacements: dict[int, Any]) -> Iterator[str]:
+    """Yield the fields of attrs and pydantic, and the functions compiled by Nuitka, that default to a clock."""
+    defaults = []
+    if isinstance(namespace, type) and not dataclasses.is_dataclass(namespace):
+        defaults += [(name, each.default_factory) for name, each in fields_of(namespace).items()]
+    for name, value in list(vars(namespace).items()):
+        if type(value).__name__ == "compiled_function":
+            defaults += [
+                (name, each) for each in (*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values())
+            ]
+    for name, default in defaults:
+        if id(default) in replacements or _is_datetime_method(default):
+            yield name
+
+
+def _is_datetime_method(value: object) -> bool:
+    return type(value) is BuiltinFunctionType and value.__self__ is datetime.datetime
 
 
 def _is_timestamp(value: object) -> bool:
@@ -154,7 +195,7 @@ def _replace_captured(function: FunctionType, replacements: dict[int, Any]) -> N
     """Handle `clock=time.time`, and a dataclass's `default_factory`, which is in the closure of its `__init__`."""
 
     def replaced(value: Any) -> Any:
-        if type(value) is BuiltinFunctionType and value.__self__ is datetime.datetime:
+        if _is_datetime_method(value):
             return getattr(replacements[id(datetime.datetime)], value.__name__)
         return replacements.get(id(value), value)
 

@@ -6,7 +6,6 @@ afterward, so a failed call leaves nothing behind, and several rooms can share o
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from types import ModuleType
@@ -15,11 +14,9 @@ from typing import Any
 from failover.worlds.catalog import classes
 from failover.worlds.catalog.catalog import Catalog, common_suffix
 from failover.worlds.catalog.namespaces import namespaces_in, variables
+from failover.worlds.environment.variable_lock import VARIABLE_LOCK
 from failover.worlds.format import ATOMS, Unreadable
 from failover.worlds.model import World
-
-_LOCK = threading.RLock()
-"""Held while any variables have a match's values. A view and a move can run in different threads."""
 
 
 def prefix_of(owner: type | ModuleType) -> str:
@@ -54,13 +51,13 @@ class StoredVariables:
         return bool(self._places)
 
     def includes(self, owner: object, name: str) -> bool:
-        """Return whether a variable of a module or a class is stored."""
-        return (owner, name) in self._places.values()
+        """Return whether a variable of a module or a class is stored, or is an alias of one that is."""
+        return (owner, name) in self._places.values() or (owner, name) in self._aliases
 
     def current(self) -> dict[str, Any]:
         """Return the values of the variables that exist."""
-        with _LOCK:
-            return {key: vars(owner)[name] for key, (owner, name) in self._places.items() if name in vars(owner)}
+        with VARIABLE_LOCK.held():
+            return self._read()
 
     def lacking(self, values: dict[str, Any]) -> list[str]:
         """Return the variables that stored values omit, for example because they were declared after the save."""
@@ -100,24 +97,24 @@ class StoredVariables:
         if not self._places:
             yield
             return
-        with _LOCK:
-            own = self.current()
+        with VARIABLE_LOCK.held():
+            own = self._read()
             given = world.variables
             unused = {key: value for key, value in given.items() if key not in self._places}
             try:
                 self._assign(given)
                 self._redirect_aliases(own, given)
                 yield
-                world.variables = self.current() | unused
+                world.variables = self._read() | unused
             finally:
-                self._redirect_aliases(self.current(), own)  # the rules may have rebound both names
+                self._redirect_aliases(self._read(), own)  # the rules may have rebound both names
                 self._assign(own)
                 self._redirect_aliases(given, own)
 
     def adopt(self, values: dict[str, Any]) -> dict[str, Any]:
         """Give the variables these values for good. Return those for which this program has no variable."""
-        with _LOCK:
-            own = self.current()
+        with VARIABLE_LOCK.held():
+            own = self._read()
             self._assign(values)
             self._redirect_aliases(own, values)
         return {key: value for key, value in values.items() if key not in self._places}
@@ -139,6 +136,9 @@ class StoredVariables:
         for (module, name), key in self._aliases.items():
             if key in old and key in new and vars(module).get(name) is old[key]:
                 setattr(module, name, new[key])
+
+    def _read(self) -> dict[str, Any]:
+        return {key: vars(owner)[name] for key, (owner, name) in self._places.items() if name in vars(owner)}
 
     def _assign(self, values: dict[str, Any]) -> None:
         for key, (owner, name) in self._places.items():

@@ -13,12 +13,12 @@ import gc
 import marshal
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from functools import cached_property
 from itertools import chain, cycle, islice
 from typing import Any, NamedTuple
 
 from failover.worlds.catalog import libraries
 from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.catalog.classes import has_cached_property
 from failover.worlds.catalog.handles import HANDLES
 from failover.worlds.catalog.kinds import Kind
 from failover.worlds.catalog.snapshots import lasting_attributes
@@ -153,7 +153,7 @@ class ChangeWatch:
             return [_Batch(values, self._probe_description), _Batch(values, _probe_sprites)]
         if codec is not None and codec.takes_objects and codec.name not in _FIXED_ITEMS:
             return [_Batch(values, self._probe_description)]
-        has_caches = kind.transients or (self._ignores_caches and _has_cached_property(kind.cls))
+        has_caches = kind.transients or (self._ignores_caches and has_cached_property(kind.cls))
         fallback = _Batch(values, self._probe_description) if has_caches else None
         return [_Batch(values, lambda some: _probe_instances(kind, some), fallback)]
 
@@ -243,7 +243,3 @@ def _is_filled(slot: Any, owner: object) -> bool:
     except AttributeError:
         return False
     return True
-
-
-def _has_cached_property(cls: type) -> bool:
-    return any(isinstance(each, cached_property) for base in cls.__mro__ for each in vars(base).values())

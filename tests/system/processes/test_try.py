@@ -102,6 +102,48 @@ def test_a_game_loop_shows_its_rate_its_size_and_its_traffic(start):
     game.expect(figures)
 
 
+BULLETS = """
+import sys
+from failover import BecomeHost
+from failover.hosting import share_hosting
+from failover.rooms import Game, create_room, tick
+
+class Bullet:
+    count = 0
+
+    def __init__(self):
+        Bullet.count += 1
+
+class Shooter(Game[list]):
+    id, min_players, state_types = "org.example.shooter", 1, [Bullet]
+
+    def setup(self, ctx):
+        return []
+
+    @tick(20)
+    def update(self, bullets, ctx, dt):
+        bullets[:] = [Bullet()]
+
+if "room" in sys.argv:
+    with create_room(Shooter, name="Me") as room:
+        room.ready()
+        sys.stdin.read()
+else:
+    with share_hosting(Shooter.id, state_types=[Bullet]) as hosting:
+        epochs = []
+        while True:
+            epochs += [each.epoch for each in hosting.poll(0.05) if isinstance(each, BecomeHost)]
+            if epochs:
+                hosting.save([Bullet()], epochs[0])
+"""
+
+
+@pytest.mark.parametrize("kind", ["room", "hosting"])
+def test_a_counter_that_the_next_host_would_lack_is_named(start, kind):
+    game = start(BULLETS, "--players=1", "game.py", kind)
+    game.expect(re.escape('add stored(Bullet, "count") to state_types'))
+
+
 def test_a_game_survives_a_kill_and_an_edit_and_leaves_nothing_behind(start, tmp_path, rooms_folder, observer):
     game = start(GAME, "game.py", "NAME", "--players", "NAMES")
     game.expect(

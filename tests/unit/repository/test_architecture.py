@@ -99,7 +99,7 @@ PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # `ctx.random` inherits the methods of `random.Random`, but draws its numbers from `DeterministicRandom`.
 # A game's own `Random` is only stored, and the limit on loading a state concerns real processor time.
 # A simulated room has no thread of its own, so the waits between real threads use real time.
-# The warning about a slow loop compares real processor times.
+# The warning about a slow loop compares real processor times, and the checks of `failover try` limit their own.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -116,6 +116,7 @@ KNOW_THE_WORLD = {
         "rooms/threads/catch_up",
         "rooms/threads/worker",
         "rooms/host/loop_times",
+        "worlds/checks/observers",
         "worlds/environment/clocks",
         "worlds/graph/deadline",
         "worlds/catalog/foreign",

@@ -1,6 +1,7 @@
 """`stored` makes variables a part of the state, and `room_clock` gives a model the room's time."""
 
 import datetime
+import re
 import time
 from contextlib import suppress
 from functools import partial
@@ -230,3 +231,31 @@ def test_storing_the_system_clock_warns_but_only_reading_it_does_not(monkeypatch
         run(f"world.append({reading})")
     _, run = local(game_of(model, room_clock(model)))
     run(f"world.append({reading})")
+
+
+ATTRS = "import attrs\n@attrs.define\nclass Bomb: at: float = attrs.Factory({})\nread = lambda: Bomb().at"
+MISSED_READINGS = {
+    "timestamp": ("read = lambda: {}", "datetime.now().timestamp()", "datetime.now(timezone.utc).timestamp()"),
+    "today": ("read = lambda: {}.second", "datetime.today()", "datetime.now()"),
+    "attrs": (ATTRS, "time.time", "lambda: time.time()"),
+    "inner import": ("read = {}", "lambda: __import__('time').time()", "lambda: time.time()"),
+}
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("name", MISSED_READINGS)
+def test_a_reading_that_room_clock_misses_gets_advice_that_works(monkeypatch, name):
+    template, mistake, remedy = MISSED_READINGS[name]
+
+    def time_seven_seconds(expression):
+        imports = "import time\nfrom datetime import datetime, timezone\nWorld = list\n"
+        model = module_of(monkeypatch, imports + template.format(expression))
+        room, run = local(game_of(model, room_clock(model)))
+        for _ in range(2):
+            run("world.append(read())")
+            room.advance(7)
+        return room.state[1] - room.state[0]
+
+    with pytest.warns(match=re.escape(remedy)):
+        time_seven_seconds(mistake)
+    assert time_seven_seconds(remedy) == 7

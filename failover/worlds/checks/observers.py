@@ -1,0 +1,267 @@
+"""Decides when each check runs: in every game, under `failover try`, and in tests."""
+
+from __future__ import annotations
+
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import partial
+from typing import Any
+
+from failover.logs import player_logger
+from failover.worlds.annotated.shapes import Mismatch
+from failover.worlds.catalog.namespaces import namespaces_in
+from failover.worlds.checks.audit import Audit
+from failover.worlds.checks.clock_watch import ClockWatch
+from failover.worlds.checks.game_code import Code, Profiler, code_in
+from failover.worlds.checks.globals_watch import Change, GlobalsWatch
+from failover.worlds.checks.shared_memory import warn_of_shared_memory
+from failover.worlds.checks.skipped import IsSaved, SkippedVariables
+from failover.worlds.codec import WorldCodec
+from failover.worlds.environment.variable_lock import VARIABLE_LOCK
+from failover.worlds.graph.reader import Loaded
+from failover.worlds.graph.writer import Written
+from failover.worlds.graph_codec import GraphCodec
+from failover.worlds.model import World
+from failover.worlds.observer import Observer
+from failover.worlds.static.writer import StaticSection
+
+log = player_logger()
+
+SAMPLE_SHARE = 0.05
+"""The samples of one move, tick or server take at most this share of the time."""
+SAMPLE_VALUES_MAX = 2_000
+TEST_VALUES_MAX = 20_000
+"""How far the search for containers goes in each global."""
+SAMPLE_EVENTS_MAX = 100_000
+TEST_EVENTS_MAX = 2_000_000
+"""Limits on profiling, for each sample and for all tests of a game."""
+
+
+def new_observer(codec: WorldCodec, *, samples: bool = False) -> Observer:
+    """Return the checks for a codec. Create them before the game's code runs. Without `state_types`, none apply.
+
+    Args:
+        samples: Whether the author is trying the game out, and can spare some time for the slow checks.
+    """
+    if not isinstance(codec, GraphCodec):
+        return Observer()
+    if codec.is_test:
+        return StrictChecks(codec)
+    if samples:
+        return SampledChecks(codec)
+    return BasicChecks(codec)
+
+
+class BasicChecks(Observer):
+    """Watches what `stored(module)` skips. Rooms in several threads share it; a race only repeats some work."""
+
+    def __init__(self, codec: GraphCodec) -> None:
+        self._codec = codec
+        self._skipped: dict[object, SkippedVariables] = {}
+        for entry in codec.catalog.stored:
+            if not entry.names:
+                with _ignoring_errors():
+                    self._skipped[entry.owner] = SkippedVariables(
+                        codec.catalog, codec.variables, entry.owner, compares_data=not codec.is_test
+                    )
+
+    def on_call(self, written: Written, reload: Callable[[], Loaded]) -> None:
+        """A room gives the state its own copies, so no global is saved by way of the state."""
+        self._check_skipped(lambda name, value: False)
+
+    def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
+        """A server may save a global by itself."""
+        self._check_skipped(partial(self._is_saved, world, written))
+
+    def _check_skipped(self, is_saved: IsSaved) -> None:
+        problems: list[str] = []
+        for skipped in self._skipped.values():
+            with _ignoring_errors():
+                problems.extend(skipped.problems(is_saved))
+        for problem in problems:
+            self._codec.notices.warn(problem)
+
+    def _is_saved(self, world: World, written: Written, name: str, value: object) -> bool:
+        """Return whether a server saves a global by itself, as in `save({"round": ROUND, "players": players})`."""
+        if id(value) not in self._codec.catalog.constants:
+            static = written.numbering.static
+            if id(value) in written.objects or (isinstance(static, StaticSection) and id(value) in static.rows):
+                return True
+        state = world.state
+        if type(state) is tuple:
+            return any(each is value for each in state)
+        keys = state if type(state) is dict else getattr(state, "__dict__", ())
+        return name in keys or name.lower() in keys
+
+
+class _WorldChecks(BasicChecks):
+    """The slow checks, which tests and samples share."""
+
+    def __init__(self, codec: GraphCodec, values_max: int) -> None:
+        super().__init__(codec)
+        self._globals = GlobalsWatch(codec.catalog, codec.notices, values_max)
+        self._clocks = ClockWatch(codec.catalog, codec.notices, is_live=codec.model.is_live)
+        self._audit = Audit(codec.catalog, codec.notices, is_live=codec.model.is_live)
+        self._profiler: Profiler | None = None
+
+    @contextmanager
+    def watching_rules(self) -> Iterator[None]:
+        self._clocks.forget_reads()
+        try:
+            with self._profiler.recording() if self._profiler else nullcontext():
+                yield
+        except (AttributeError, TypeError) as error:
+            self._explain_none(error)
+            raise
+
+    def inspect(self, written: Written, reload: Callable[[], Loaded]) -> None:
+        """Inspect an encoded world. Raises Mismatch for one that cannot work in a real room."""
+        self._clocks.check(written)
+        warn_of_shared_memory(self._codec.catalog, written.all_objects, self._codec.notices)
+        self._audit.check(written, reload)
+
+    def _explain_none(self, error: Exception) -> None:
+        """Point to the transient attributes that the failed function uses."""
+        if "None" not in str(error):
+            return
+        *_, (frame, _) = traceback.walk_tb(error.__traceback__)
+        for entry in self._codec.catalog.transients:
+            if entry.name in frame.f_code.co_names and entry.rebuild is None and isinstance(entry.owner, type):
+                error.add_note(
+                    f"{entry.owner.__name__}.{entry.name} is transient, so it is None after loading; if the rules "
+                    "need it, give its entry in state_types a function that restores it, with rebuild=..."
+                )
+
+
+class StrictChecks(_WorldChecks):
+    """Checks every call. A test has one thread, so whatever changes during a call was changed by the rules."""
+
+    def __init__(self, codec: GraphCodec) -> None:
+        super().__init__(codec, TEST_VALUES_MAX)
+        self._profiler = Profiler(TEST_EVENTS_MAX, self._clocks.on_native_call)
+
+    def watching_call(self, name: str) -> AbstractContextManager[object]:
+        """Fail a call that changes a listed module or class."""
+        return self._globals.watching()
+
+    def on_call(self, written: Written, reload: Callable[[], Loaded]) -> None:
+        """Run the remaining checks."""
+        super().on_call(written, reload)
+        self.inspect(written, reload)
+
+
+class SampledChecks(_WorldChecks):
+    """Checks as many calls or saves as the time allows, and never fails one. It serves only one room.
+
+    After a sample, the same move or tick goes unchecked for a multiple of the time that the sample took. A
+    turn-based game is thus checked on every move, and a large real-time game on a few ticks each second.
+    """
+
+    def __init__(self, codec: GraphCodec, clock: Callable[[], float] = time.perf_counter) -> None:
+        super().__init__(codec, SAMPLE_VALUES_MAX)
+        self._clock = clock
+        self._due_at: dict[str, float] = {}
+        self._sample: tuple[str, float] | None = None
+        """The name and the start of the current call or save, if it is being checked."""
+        self._model_code: list[Code] = []
+        self._has_saved = False
+        with _ignoring_errors():
+            self._globals.refresh()  # the first copy is the slowest, so make it before the game runs
+
+    @contextmanager
+    def watching_call(self, name: str) -> Iterator[None]:
+        """Report the globals that change during a sampled call, if its code mentions them."""
+        if not self._start_sample(name):
+            yield
+            return
+        profiler = self._profiler = Profiler(SAMPLE_EVENTS_MAX, self._clocks.on_native_call)
+        try:
+            # A view in another thread would swap the stored variables during the comparison.
+            with VARIABLE_LOCK.held() if self._codec.variables else nullcontext():
+                is_fresh = False
+                with _ignoring_errors():
+                    self._globals.refresh()
+                    is_fresh = True
+                yield
+                self._report_changes(lambda change: is_fresh and change.is_used_by(profiler.code.values()))
+        finally:
+            self._profiler = None
+            self._schedule_sample()
+
+    def on_call(self, written: Written, reload: Callable[[], Loaded]) -> None:
+        """Run the remaining checks on a sampled call."""
+        super().on_call(written, reload)
+        if self._sample is not None:
+            self._finish_sample(written, reload)
+
+    def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
+        """Compare the globals with those of the last sample, so that no change is missed in between."""
+        super().on_save(world, written, reload)
+        if not self._start_sample("save"):
+            return
+        with _ignoring_errors():
+            if not self._has_saved:  # a server's start assigns many globals, as it will on the next host
+                self._find_code()
+                self._globals.refresh()
+                self._has_saved = True
+            self._report_changes(partial(self._is_lost_by_server, world, written))
+        self._finish_sample(written, reload)
+
+    def on_restore(self) -> None:
+        """Forget the changes that were made while this program was only a client."""
+        self._has_saved = False
+        self._due_at.clear()
+
+    def _start_sample(self, name: str) -> bool:
+        now = self._clock()
+        is_due = now >= self._due_at.get(name, now)
+        self._sample = (name, now) if is_due else None
+        return is_due
+
+    def _finish_sample(self, written: Written, reload: Callable[[], Loaded]) -> None:
+        with _ignoring_errors():
+            try:
+                self.inspect(written, reload)
+            except Mismatch as error:
+                self._codec.notices.warn(str(error))
+        self._schedule_sample()
+
+    def _schedule_sample(self) -> None:
+        assert self._sample is not None
+        name, began = self._sample
+        self._due_at[name] = began + (self._clock() - began) / SAMPLE_SHARE
+
+    def _report_changes(self, is_lost: Callable[[Change], bool]) -> None:
+        with _ignoring_errors():
+            for change in self._globals.changes():
+                if change.namespace not in self._skipped and is_lost(change):
+                    self._codec.notices.warn(self._globals.explain(change))
+
+    def _find_code(self) -> None:
+        catalog = self._codec.catalog
+        self._model_code = code_in(filter(self._is_model, catalog.namespaces))
+        self._clocks.assume_reads(self._model_code, code_in(namespaces_in(catalog.find_modules().own)))
+
+    def _is_model(self, namespace: Any) -> bool:
+        """The main script can be listed for its classes, but its functions and globals also run the window."""
+        return namespace in self._codec.catalog.namespaces and namespace.__name__ != "__main__"
+
+    def _is_lost_by_server(self, world: World, written: Written, change: Change) -> bool:
+        if self._codec.variables.includes(change.namespace, change.name):
+            return False
+        if self._is_saved(world, written, change.name, change.contents.root):
+            return False
+        if any(part.value is world.state for part in change.contents.parts) or change.holds_connections():
+            return False  # the server itself, or its clients
+        return self._is_model(change.namespace) or change.is_used_by(self._model_code)
+
+
+@contextmanager
+def _ignoring_errors() -> Iterator[None]:
+    """A check must not fail the game, although another thread can change a dict while the check is reading it."""
+    try:
+        yield
+    except Exception:
+        log.debug("a check of the game's state was skipped", exc_info=True)
