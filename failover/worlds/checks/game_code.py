@@ -32,8 +32,9 @@ class Code(NamedTuple):
         """Return whether the function may use a variable. `ship.x` does not count for a global named `x`."""
         if name not in self.body.co_names or holds_no_state(self.module_name):
             return False
-        if isinstance(namespace, type):
-            return True
+        if isinstance(namespace, type):  # by the name of the class, or through `self` or `cls`
+            owners = {each.__name__ for each in (*namespace.__mro__, *type.__subclasses__(namespace))}
+            return not owners.isdisjoint((*self.body.co_names, *self.body.co_qualname.split(".")))
         if self.scope is vars(namespace):
             return name in _global_names(self.body)
         if namespace.__name__.rpartition(".")[2] in self.body.co_names:

@@ -72,6 +72,7 @@ class _Namespace:
         self._bindings: dict[str, Any] = {}
         self._variables: dict[str, _Variable] = {}
         self._mutable: list[Snapshot] = []
+        self.ignored: set[str] = set()
 
     def update(self, *, reports: bool) -> list[Change]:
         """Take in the current contents. With `reports`, return what has changed since the last update."""
@@ -82,6 +83,8 @@ class _Namespace:
         current = {}
         changes = []
         for name, value in variables(self._catalog, self._namespace).items():
+            if name in self.ignored:
+                continue
             old = self._variables.get(name)
             if old is not None and old.whole.root is value and old.whole.is_intact():
                 current[name] = old
@@ -114,7 +117,7 @@ class _Namespace:
 
 
 class GlobalsWatch:
-    """Compares the variables of a game's modules, and of the libraries that they import, around each call."""
+    """Compares the variables of a game's modules, and of the libraries that they import, with earlier copies."""
 
     def __init__(self, catalog: Catalog, notices: Notices, values_max: int) -> None:
         self._values_max = values_max
@@ -146,6 +149,10 @@ class GlobalsWatch:
         """Return the changes since the last call of this method or of `refresh`."""
         changes = [change for each in self._namespaces.values() for change in each.update(reports=True)]
         return [each for each in changes if each.is_error or self._is_state(each)]
+
+    def ignore(self, change: Change) -> None:
+        """Stop watching a variable."""
+        self._namespaces[change.namespace].ignored.add(change.name)
 
     def explain(self, change: Change) -> str:
         """Return the message for a change, with the entry to add."""

@@ -156,7 +156,8 @@ class SampledChecks(_WorldChecks):
     """Checks as many calls or saves as the time allows, and never fails one. It serves only one room.
 
     After a sample, the same move or tick goes unchecked for a multiple of the time that the sample took. A
-    turn-based game is thus checked on every move, and a large real-time game on a few ticks each second.
+    turn-based game is thus checked on every move, and a large real-time game on a few ticks each second. A sample
+    compares the globals with those of the previous one, so it also finds the changes that were made in between.
     """
 
     def __init__(self, codec: GraphCodec, clock: Callable[[], float] = time.perf_counter) -> None:
@@ -165,27 +166,26 @@ class SampledChecks(_WorldChecks):
         self._due_at: dict[str, float] = {}
         self._sample: tuple[str, float] | None = None
         """The name and the start of the current call or save, if it is being checked."""
-        self._model_code: list[Code] = []
-        self._has_saved = False
-        with _ignoring_errors():
-            self._globals.refresh()  # the first copy is the slowest, so make it before the game runs
+        self._rules: dict[int, Code] = {}
+        """The functions that are known to be part of the rules, by the `id` of their bodies."""
+        self._suspects: list[Change] = []
+        """The changes that none of those explains. Most come from drawing code."""
+        self._has_baseline = False
+        self._refresh_globals()  # the first copy is the slowest, so make it before the game runs
 
     @contextmanager
     def watching_call(self, name: str) -> Iterator[None]:
-        """Report the globals that change during a sampled call, if its code mentions them."""
+        """Report the globals that have changed, if the rules mention them."""
         if not self._start_sample(name):
             yield
             return
+        if not self._has_baseline:  # the program has set up its window since the game opened
+            self._has_baseline = self._refresh_globals()
         profiler = self._profiler = Profiler(SAMPLE_EVENTS_MAX, self._clocks.on_native_call)
         try:
-            # A view in another thread would swap the stored variables during the comparison.
-            with VARIABLE_LOCK.held() if self._codec.variables else nullcontext():
-                is_fresh = False
-                with _ignoring_errors():
-                    self._globals.refresh()
-                    is_fresh = True
-                yield
-                self._report_changes(lambda change: is_fresh and change.is_used_by(profiler.code.values()))
+            yield
+            with _ignoring_errors():
+                self._blame_rules(profiler.code)
         finally:
             self._profiler = None
             self._schedule_sample()
@@ -197,21 +197,22 @@ class SampledChecks(_WorldChecks):
             self._finish_sample(written, reload)
 
     def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
-        """Compare the globals with those of the last sample, so that no change is missed in between."""
+        """Report the globals that have changed, if they belong to a listed module or class, or its code."""
         super().on_save(world, written, reload)
         if not self._start_sample("save"):
             return
         with _ignoring_errors():
-            if not self._has_saved:  # a server's start assigns many globals, as it will on the next host
-                self._find_code()
-                self._globals.refresh()
-                self._has_saved = True
-            self._report_changes(partial(self._is_lost_by_server, world, written))
+            if not self._has_baseline:  # a server's start assigns many globals, as it will on the next host
+                self._find_server_code()
+                self._has_baseline = self._refresh_globals()
+            for change in self._take_changes():
+                if self._is_lost_by_server(world, written, change):
+                    self._report(change)
         self._finish_sample(written, reload)
 
     def on_restore(self) -> None:
         """Forget the changes that were made while this program was only a client."""
-        self._has_saved = False
+        self._has_baseline = False
         self._due_at.clear()
 
     def _start_sample(self, name: str) -> bool:
@@ -233,16 +234,41 @@ class SampledChecks(_WorldChecks):
         name, began = self._sample
         self._due_at[name] = began + (self._clock() - began) / SAMPLE_SHARE
 
-    def _report_changes(self, is_lost: Callable[[Change], bool]) -> None:
-        with _ignoring_errors():
-            for change in self._globals.changes():
-                if change.namespace not in self._skipped and is_lost(change):
-                    self._codec.notices.warn(self._globals.explain(change))
+    def _refresh_globals(self) -> bool:
+        with _ignoring_errors(), VARIABLE_LOCK.held():
+            self._globals.refresh()
+            return True
+        return False
 
-    def _find_code(self) -> None:
+    def _take_changes(self) -> list[Change]:
+        """Return each variable only once, so that those which change in every frame soon cost nothing."""
+        if not self._has_baseline:
+            return []
+        with VARIABLE_LOCK.held():  # a view in another thread would swap the stored variables
+            changes = self._globals.changes()
+        for change in changes:
+            self._globals.ignore(change)
+        return [each for each in changes if each.namespace not in self._skipped]
+
+    def _blame_rules(self, code: dict[int, Code]) -> None:
+        changes = self._take_changes()
+        if not code.keys() <= self._rules.keys():
+            self._rules |= code
+            changes += self._suspects
+            self._suspects = []
+        for change in changes:
+            if change.is_used_by(self._rules.values()):
+                self._report(change)
+            else:
+                self._suspects.append(change)
+
+    def _report(self, change: Change) -> None:
+        self._codec.notices.warn(self._globals.explain(change))
+
+    def _find_server_code(self) -> None:
         catalog = self._codec.catalog
-        self._model_code = code_in(filter(self._is_model, catalog.namespaces))
-        self._clocks.assume_reads(self._model_code, code_in(namespaces_in(catalog.find_modules().own)))
+        self._rules = {id(each.body): each for each in code_in(filter(self._is_model, catalog.namespaces))}
+        self._clocks.assume_reads(self._rules.values(), code_in(namespaces_in(catalog.find_modules().own)))
 
     def _is_model(self, namespace: Any) -> bool:
         """The main script can be listed for its classes, but its functions and globals also run the window."""
@@ -255,7 +281,7 @@ class SampledChecks(_WorldChecks):
             return False
         if any(part.value is world.state for part in change.contents.parts) or change.holds_connections():
             return False  # the server itself, or its clients
-        return self._is_model(change.namespace) or change.is_used_by(self._model_code)
+        return self._is_model(change.namespace) or change.is_used_by(self._rules.values())
 
 
 @contextmanager

@@ -1,5 +1,6 @@
 """The checks that run in a real game: those for `stored(module)` always, and the others under `failover try`."""
 
+import itertools
 import re
 import sys
 import threading
@@ -181,7 +182,7 @@ def test_a_tryout_finds_an_incomplete_adapter(host_type, monkeypatch, caplog):
 
 
 def test_a_tryout_ignores_what_the_drawing_thread_changes_during_a_move(monkeypatch, caplog):
-    definitions = "x = 0\nclass Ship: pass\ndef draw():\n    global x; x += 1"
+    definitions = "x = 0\nclass Ship: pass\nclass Camera: x = 0\ndef draw():\n    global x; Camera.x = x = 1"
     model = model_with(monkeypatch, definitions, "world.append(Ship()); world[0].x = 1")
 
     def play_while_drawing(world):
@@ -217,6 +218,18 @@ def test_a_frequent_tick_is_sampled_and_a_rare_move_is_always_checked(monkeypatc
     host.play(model.play)
     assert sum(ticks) == 200 * SAMPLE_SHARE
     assert "Bullet.count" in caplog.text
+
+
+@each_host
+def test_a_single_change_between_two_samples_is_found(host_type, monkeypatch, caplog):
+    model = model_with(monkeypatch, "level = 0", "global level; world.append(0); level += len(world) == 5")
+    host = host_type(model, clock=itertools.count().__next__)
+    for _ in range(5):
+        host.play(model.play)
+    assert (model.level, caplog.messages) == (1, [])
+    for _ in range(50):
+        host.play(model.play)
+    assert "model.level has changed" in caplog.text
 
 
 @each_host
